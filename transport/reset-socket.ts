@@ -9,7 +9,8 @@ import { TLSSocket } from "node:tls";
 export function resetSocket(socket: Socket): void {
   // Node cannot reset a connection through its TLS.
   const isSecure = socket instanceof TLSSocket;
-  const isEnding = socket.writableEnded && !socket.writableFinished;
+  // Node sends the end only after all queued output.
+  const isEnding = socket.writableEnded && socket.writableLength === 0 && !socket.writableFinished;
   if (isSecure || isEnding || socket.remoteFamily === undefined) socket.destroy();
   else socket.resetAndDestroy();
 }

@@ -19,7 +19,7 @@ import { throwLater } from "./turn-end.ts";
 /** The size of one body frame: a longer read would always leave a short frame over. */
 const SOCKET_READ_BYTES = BODY_FRAME_BYTES;
 const READ_AREA = buffer.subarray(READ, READ + SOCKET_READ_BYTES);
-/** Time for pending data to leave before a closed connection is destroyed. */
+/** Time for pending data to leave before a closed connection is reset. */
 const LINGER_MS = 2_000;
 /** Time to read what the peer has sent before it closed the connection. */
 const LAST_INPUT_MS = 10_000;
@@ -261,7 +261,8 @@ class NetConn implements Conn, Watched {
       return;
     }
     socket.destroySoon();
-    const timer = setTimeout(() => socket.destroy(), LINGER_MS).unref();
+    // A regular close would make the truncated output look complete.
+    const timer = setTimeout(() => resetSocket(socket), LINGER_MS).unref();
     socket.once("close", () => clearTimeout(timer));
   }
 

@@ -1,5 +1,6 @@
+import { once } from "node:events";
 import net from "node:net";
-import { afterEach, expect, it } from "vitest";
+import { afterEach, expect, it, vi } from "vitest";
 import { buffer, readText, SCRATCH, SCRATCH_BYTES, writeText } from "../../../core/bytes/arena.ts";
 import type { Conn, ConnHandler } from "../../../core/sockets.ts";
 import { loadKoffi } from "../../../transport/koffi.ts";
@@ -241,5 +242,33 @@ it.runIf(process.platform === "linux")("urgent data does not hold up what follow
   put("after", 0);
   await eventually(() => received === "beforeafter", 5_000);
   client.destroy();
+  server.close();
+});
+
+it.each([
+  ["close", false],
+  ["close", true],
+  ["reset", true],
+] as const)("output that %s discards never looks complete (ended: %s)", async (how, isEnded) => {
+  const server = net.createServer({ pauseOnConnect: true });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const port = portOf(server);
+  let near!: net.Socket;
+  const conn = dialConn((own) => {
+    near = net.connect({ port, host: "127.0.0.1", ...own });
+    return near;
+  }, ignore);
+  const [[far]] = await Promise.all([once(server, "connection"), once(near, "connect")]);
+  while (conn.queuedBytes === 0) conn.write(SCRATCH, SCRATCH_BYTES);
+  vi.useFakeTimers({ toFake: ["setTimeout"] });
+  if (isEnded) conn.end();
+  conn[how]();
+  vi.runAllTimers();
+  vi.useRealTimers();
+  await once(near, "close");
+  // Node's reads may mistake a reset for the end; its writes do not.
+  far.on("error", () => {});
+  const error = await new Promise((resolve) => far.write("?", resolve));
+  expect(error).toMatchObject({ code: "ECONNRESET" });
   server.close();
 });
