@@ -223,19 +223,12 @@ export class Http2Request implements Caller, StreamHandler {
     const { connection } = this.#home;
     const stream = this.#stream;
     this.#request = undefined;
-    if (this.#isGrpc) {
-      // The status of a call follows whatever was already sent of its response.
-      const lines = `${this.#hasHead ? "" : GRPC_FAILURE}${grpcStatusLines(error)}`;
-      const hadHead = this.#hasHead;
-      this.#unanswered.chunks.length = 0;
-      connection.writeHeaders(
-        stream,
-        (to) => {
-          const end = writeText(lines, TEXT);
-          return writeLines(TEXT, end, hadHead ? to : writeStatus(200, to));
-        },
-        true,
-      );
+    if (this.#isGrpc && this.#hasHead) {
+      // The status of a call follows the messages that have arrived.
+      this.onBody(FLAG_END | FLAG_TRAILERS, TEXT, writeText(grpcStatusLines(error), TEXT));
+    } else if (this.#isGrpc) {
+      const end = writeText(GRPC_FAILURE + grpcStatusLines(error), TEXT);
+      connection.writeHeaders(stream, (to) => writeLines(TEXT, end, writeStatus(200, to)), true);
       this.#over();
     } else if (this.#hasHead) connection.reset(stream, CODE.internal);
     else this.#refuse(error);

@@ -155,3 +155,23 @@ it("a connection is closed when idle, even if a response came before its request
   wait(IDLE_MS / 1_000 + 2);
   expect(hasEnd()).toBe(true);
 });
+
+it("a gRPC call that fails delivers the messages before its status", () => {
+  const message = Buffer.from("\0\0\0\0\x05hello");
+  const { peer, bodies, frames, wait, mesh } = connect((socket) => {
+    const instance = new Http2Peer(socket, true, ({ type, stream }) => {
+      if (type !== FRAME.headers) return;
+      instance.send(FRAME.headers, END_HEADERS, stream, Buffer.of(0x88));
+      instance.send(FRAME.data, 0, stream, message);
+      mesh.world.after(100, () => socket.reset());
+    });
+    instance.settings();
+  }, 0);
+  const call = Buffer.concat([headTo("web.mesh"), Buffer.from("\x0f\x10\x10application/grpc")]);
+  peer.send(FRAME.headers, END_HEADERS | END_STREAM, 1, call);
+  wait(1);
+  peer.send(FRAME.window, 0, 1, u32(3));
+  wait(1);
+  expect(bodies.get(1)).toBe(String(message));
+  expect(String(frames.at(-1)?.payload)).toContain("grpc-status\x0214");
+});
