@@ -4,22 +4,22 @@
  * sampled decides for all applications downstream that respect the flag.
  */
 import {
-  latin1,
+  literal,
   memory,
   readText,
   SCRATCH,
   SCRATCH_BYTES,
-  writeBytes,
   writeHex32,
+  writeLiteral,
 } from "./bytes/arena.ts";
 import type { Random } from "./seams.ts";
 
 const ID_BYTES = 16;
 /** Placed after any message that is being built. */
 const ID = SCRATCH + SCRATCH_BYTES - ID_BYTES;
-const VERSION = latin1("00-");
-const SAMPLED = latin1("-01");
-const NOT_SAMPLED = latin1("-00");
+const VERSION = literal("00-");
+const SAMPLED = literal("-01");
+const NOT_SAMPLED = literal("-00");
 const DASH = 45;
 export const TRACEPARENT_BYTES = 55;
 /** The value of each lower-case digit; -1 for all other bytes. */
@@ -84,12 +84,12 @@ export function writeTraceparent(
   sampledShare: number,
   to: number,
 ): number {
-  const upper = writeHex32(random.next(), writeHex32(random.next(), writeBytes(VERSION, to)));
+  const upper = writeHex32(random.next(), writeHex32(random.next(), writeLiteral(VERSION, to)));
   const low = random.next();
   const span = writeHex32(random.next() | 1, writeHex32(low, upper));
   memory[span] = DASH;
   const high = halfOfId(requestId, 0);
   const rest = halfOfId(requestId, 8);
   const end = writeHex32(high === 0 && rest === 0 ? 1 : rest, writeHex32(high, span + 1));
-  return writeBytes(low < sampledShare * 2 ** 32 ? SAMPLED : NOT_SAMPLED, end);
+  return writeLiteral(low < sampledShare * 2 ** 32 ? SAMPLED : NOT_SAMPLED, end);
 }

@@ -47,12 +47,13 @@ export const buffer = Buffer.allocUnsafeSlow(BYTES);
 export const memory = new Uint8Array(buffer.buffer, buffer.byteOffset, BYTES);
 export const words = new Int32Array(buffer.buffer, buffer.byteOffset, BYTES / 4);
 
+export const NO_BYTES = new Uint8Array(0);
+
 /** Reads and writes four bytes at any offset, which takes as long as one byte in `memory`. */
 const view = new DataView(buffer.buffer, buffer.byteOffset, BYTES);
 
-/** Up to these lengths, a loop is faster than a call into the runtime. */
-const LOOP_BYTES = 48;
-const LOOP_CHARACTERS = 96;
+/** Up to this length, a loop is faster than a call into the runtime. */
+const LOOP_BYTES = 96;
 
 export function copyBytes(from: number, to: number, length: number): void {
   if (length >= LOOP_BYTES) {
@@ -60,29 +61,80 @@ export function copyBytes(from: number, to: number, length: number): void {
     return;
   }
   let at = 0;
-  for (; at + 4 <= length; at += 4) view.setInt32(to + at, view.getInt32(from + at));
+  for (; at + 4 <= length; at += 4) view.setInt32(to + at, view.getInt32(from + at, true), true);
   for (; at < length; at += 1) memory[to + at] = memory[from + at] as number;
+}
+
+/** Returns the offset after the copy. */
+export function copyRange(from: number, end: number, to: number): number {
+  copyBytes(from, to, end - from);
+  return to + end - from;
 }
 
 /** Copies text up to the word that contains its first character outside of visible ASCII. Returns its offset. */
 export function copyVisible(from: number, end: number, to: number): number {
   let at = from;
   for (; at + 4 <= end; at += 4) {
-    const word = view.getInt32(at);
+    const word = view.getInt32(at, true);
     // A byte below 32, 127, or above.
     const isOther = ((word - 0x20202020) | (word + 0x01010101) | word) & 0x80808080;
     if (isOther !== 0) break;
-    view.setInt32(to + at - from, word);
+    view.setInt32(to + at - from, word, true);
   }
   return at;
 }
 
-/** For bytes prepared with `latin1`. Returns the offset after them. */
+/** Returns the offset of the next CR, or `end`. */
+export function lineEnd(from: number, end: number): number {
+  let at = from;
+  for (; at + 4 <= end; at += 4) {
+    // Turns each CR into a zero byte, and looks for one.
+    const word = view.getInt32(at, true) ^ 0x0d0d0d0d;
+    if (((word - 0x01010101) & ~word & 0x80808080) !== 0) break;
+  }
+  while (at < end && memory[at] !== 0x0d) at += 1;
+  return at;
+}
+
+/** Returns the offset after the bytes. */
 export function writeBytes(bytes: Uint8Array, to: number): number {
-  const { length } = bytes;
-  if (length >= LOOP_BYTES) memory.set(bytes, to);
-  else for (let at = 0; at < length; at += 1) memory[to + at] = bytes[at] as number;
+  memory.set(bytes, to);
+  return to + bytes.length;
+}
+
+/** A string that the data path writes repeatedly, encoded to be written four bytes at a time. */
+export interface Literal {
+  readonly text: string;
+  readonly length: number;
+  /** The last one overlaps its predecessor unless the length is a multiple of four. */
+  readonly words: readonly number[];
+}
+
+export function literal(text: string): Literal {
+  const { length } = text;
+  const encoded: number[] = [];
+  for (let next = 0; next < length && length >= 4; next += 4) {
+    const first = Math.min(next, length - 4);
+    let word = 0;
+    for (let at = first + 3; at >= first; at -= 1) word = (word << 8) | (text.charCodeAt(at) & 255);
+    encoded.push(word);
+  }
+  return { text, length, words: encoded };
+}
+
+/** Returns the offset after the literal. */
+export function writeLiteral({ text, length, words: encoded }: Literal, to: number): number {
+  if (length < 4) return writeText(text, to);
+  const last = encoded.length - 1;
+  for (let at = 0; at < last; at += 1) view.setInt32(to + 4 * at, encoded[at] as number, true);
+  view.setInt32(to + length - 4, encoded[last] as number, true);
   return to + length;
+}
+
+/** Writes CR LF. Returns the offset after it. */
+export function endLine(to: number): number {
+  view.setUint16(to, 0x0d0a);
+  return to + 2;
 }
 
 /** Latin-1, as everywhere in HTTP/1: one byte is one character. */
@@ -121,12 +173,12 @@ function hasText(from: number, text: string): boolean {
 /** Returns the offset after the text. */
 export function writeText(text: string, to: number): number {
   const { length } = text;
-  if (length > LOOP_CHARACTERS) return to + buffer.write(text, to, "latin1");
+  if (length > LOOP_BYTES) return to + buffer.write(text, to, "latin1");
   for (let at = 0; at < length; at += 1) memory[to + at] = text.charCodeAt(at);
   return to + length;
 }
 
-/** Encodes text that the data path writes repeatedly. */
+/** Encodes a string that the data path compares its input with. */
 export function latin1(text: string): Uint8Array {
   return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }

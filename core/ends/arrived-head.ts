@@ -1,6 +1,6 @@
 /** Gives policies access to the heads of requests and connections that arrive at an instance. */
 import type { ArrivedHead } from "../arrival.ts";
-import { latin1, readText, SCRATCH, writeBytes } from "../bytes/arena.ts";
+import { literal, readText, SCRATCH, writeLiteral } from "../bytes/arena.ts";
 import { GrapevineError } from "../errors.ts";
 import { section } from "../http/field-lines.ts";
 import { head } from "../http/head.ts";
@@ -32,7 +32,7 @@ export const ARRIVED_CONNECTION: ArrivedHead = {
   field: () => undefined,
 };
 
-const callerLine = memoize((caller) => latin1(`grapevine-caller: ${caller}\r\n`));
+const callerLine = memoize((caller) => literal(`grapevine-caller: ${caller}\r\n`));
 
 function requestLine(): string {
   return readText(SCRATCH, section.start - VERSION_AND_END_BYTES);
@@ -53,7 +53,7 @@ export function readArrivedRequest(
   const next = judgeRequest(at, end, SCRATCH, true);
   const isAmbiguous = head.isChunked || ((word & FLAG_UNSIZED) !== 0 && head.length >= 0);
   if (next >= 0 && !isAmbiguous) {
-    if (caller !== "") head.end = writeBytes(callerLine(caller), head.end);
+    if (caller !== "") head.end = writeLiteral(callerLine(caller), head.end);
     return next;
   }
   const why = next < 0 ? head.message : "its length is ambiguous";

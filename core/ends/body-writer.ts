@@ -3,15 +3,14 @@
  * that does not match is refused: a reader could otherwise take part of it for the whole, or its
  * excess for the next message.
  */
-import { copyBytes, latin1, SCRATCH, writeBytes, writeHex } from "../bytes/arena.ts";
+import { copyBytes, endLine, literal, SCRATCH, writeHex, writeLiteral } from "../bytes/arena.ts";
 import { BODY_CHUNKED, BODY_NONE, BODY_SIZED } from "../http/body.ts";
 import { bad, REFUSED } from "../http/head.ts";
 import { judgeCarriedTrailers } from "../http/judge.ts";
 import type { Conn } from "../sockets.ts";
 import { FLAG_END, FLAG_TRAILERS } from "../stream/frames.ts";
 
-const CR_LF = latin1("\r\n");
-const LAST_CHUNK = latin1("0\r\n");
+const LAST_CHUNK = literal("0\r\n");
 
 export class BodyWriter {
   kind = BODY_NONE;
@@ -69,14 +68,14 @@ export class BodyWriter {
 
 function appendChunk(word: number, at: number, end: number, to: number): number {
   if ((word & FLAG_TRAILERS) !== 0) {
-    const fieldsEnd = judgeCarriedTrailers(at, end, writeBytes(LAST_CHUNK, to));
-    return fieldsEnd === REFUSED ? REFUSED : writeBytes(CR_LF, fieldsEnd);
+    const fieldsEnd = judgeCarriedTrailers(at, end, writeLiteral(LAST_CHUNK, to));
+    return fieldsEnd === REFUSED ? REFUSED : endLine(fieldsEnd);
   }
   const length = end - at;
   if (length > 0) {
-    to = writeBytes(CR_LF, writeHex(length, to));
+    to = endLine(writeHex(length, to));
     copyBytes(at, to, length);
-    to = writeBytes(CR_LF, to + length);
+    to = endLine(to + length);
   }
-  return (word & FLAG_END) === 0 ? to : writeBytes(CR_LF, writeBytes(LAST_CHUNK, to));
+  return (word & FLAG_END) === 0 ? to : endLine(writeLiteral(LAST_CHUNK, to));
 }

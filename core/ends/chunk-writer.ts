@@ -1,7 +1,15 @@
 /** Sends a body that code in this process produces, as far as its stream has room. */
-import { memory, SCRATCH, SCRATCH_BYTES, writeText } from "../bytes/arena.ts";
+import {
+  copyRange,
+  memory,
+  SCRATCH,
+  SCRATCH_BYTES,
+  writeBytes,
+  writeText,
+} from "../bytes/arena.ts";
 import { BODY_TUNNEL, BodyReader } from "../http/body.ts";
 import type { RawHeaders } from "../http/message.ts";
+import { DATA, FLAG_END, FLAG_TRAILERS } from "../stream/frames.ts";
 import type { Stream } from "../stream/stream.ts";
 
 export class ChunkWriter {
@@ -9,7 +17,7 @@ export class ChunkWriter {
   readonly #body = new BodyReader();
   /** Chunks that wait for room. */
   #waiting: Uint8Array[] = [];
-  /** Trailer fields as lines, possibly empty; undefined until the body has ended. */
+  /** Trailer fields as lines, possibly empty, if the end of the body has to wait. */
   #trailers: Uint8Array | undefined;
 
   constructor(stream: Stream) {
@@ -23,14 +31,23 @@ export class ChunkWriter {
     return this.flush();
   }
 
-  end(trailers: RawHeaders): void {
-    this.endWith(memory.slice(SCRATCH, writeFields(trailers, SCRATCH)));
+  /** Like `write`, for bytes in the arena. Only those that have to wait are copied out of it. */
+  writeRange(at: number, end: number): boolean {
+    const next = this.#waiting.length === 0 ? this.#stream.sendBody(this.#body, at, end) : at;
+    return next < end ? this.write(memory.slice(next, end)) : this.#waiting.length === 0;
   }
 
-  /** Like `end`, with trailers encoded as field lines. */
-  endWith(trailers: Uint8Array): void {
-    this.#trailers ??= trailers;
-    this.flush();
+  end(trailers: RawHeaders): void {
+    this.endWith(SCRATCH, writeFields(trailers, SCRATCH));
+  }
+
+  /** Like `end`, with trailers as field lines in the arena. */
+  endWith(at: number, end: number): void {
+    if (this.#waiting.length === 0) this.#end(at, end);
+    else {
+      this.#trailers ??= memory.slice(at, end);
+      this.flush();
+    }
   }
 
   /** Sends waiting chunks. Returns true if none are left. */
@@ -45,15 +62,15 @@ export class ChunkWriter {
       else this.#waiting[0] = chunk.subarray(sent);
       if (sent < length) return false;
     }
-    if (this.#trailers !== undefined) this.#end(this.#trailers);
+    if (this.#trailers !== undefined) this.#end(SCRATCH, writeBytes(this.#trailers, SCRATCH));
     return true;
   }
 
-  #end(trailers: Uint8Array): void {
+  #end(at: number, end: number): void {
     const stream = this.#stream;
     if (stream.hasSentEnd || stream.isClosed) return;
-    if (trailers.length === 0) stream.sendEnd();
-    else stream.sendTrailers(trailers);
+    if (at === end) stream.sendEnd();
+    else stream.send(DATA | FLAG_END | FLAG_TRAILERS, copyRange(at, end, stream.frame()), 0);
   }
 }
 

@@ -1,19 +1,18 @@
 /** Adds this hop to the X-Forwarded-* fields of the neutral head in SCRATCH. */
-import { latin1, writeBytes, writeText } from "../bytes/arena.ts";
+import { endLine, literal, writeLiteral, writeText } from "../bytes/arena.ts";
 import { readFields, section } from "../http/field-lines.ts";
 import { head } from "../http/head.ts";
 
-const FORWARDED_FOR = latin1("x-forwarded-for: ");
-const FORWARDED_PROTO = latin1("\r\nx-forwarded-proto: ");
-const FORWARDED_HOST = latin1("\r\nx-forwarded-host: ");
-const CR_LF = latin1("\r\n");
+const FORWARDED_FOR = literal("x-forwarded-for: ");
+const FORWARDED_PROTO = literal("\r\nx-forwarded-proto: ");
+const FORWARDED_HOST = literal("\r\nx-forwarded-host: ");
 
 export function addForwarded(address: string, host: string, proto: "http" | "https"): void {
   if (!head.isForwarded) {
-    let to = writeText(address, writeBytes(FORWARDED_FOR, head.end));
-    to = writeText(proto, writeBytes(FORWARDED_PROTO, to));
-    if (host !== "") to = writeText(host, writeBytes(FORWARDED_HOST, to));
-    head.end = writeBytes(CR_LF, to);
+    let to = writeText(address, writeLiteral(FORWARDED_FOR, head.end));
+    to = writeText(proto, writeLiteral(FORWARDED_PROTO, to));
+    if (host !== "") to = writeText(host, writeLiteral(FORWARDED_HOST, to));
+    head.end = endLine(to);
     return;
   }
   // An earlier proxy has already added some of these fields.

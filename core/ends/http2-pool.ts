@@ -5,6 +5,7 @@
 import { GrapevineError, isRequestErrorCode } from "../errors.ts";
 import { type ConnectionOwner, Http2Connection, STREAMS_MAX } from "../http2/connection.ts";
 import { CODE } from "../http2/frames.ts";
+import { LinkedList } from "../linked-list.ts";
 import type { Conn, ConnHandler, SocketError } from "../sockets.ts";
 import { FLAG_END } from "../stream/frames.ts";
 import type { Stream } from "../stream/stream.ts";
@@ -128,7 +129,7 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
   isConnected = false;
   readonly #name: string;
   readonly #home: ConnectionHome;
-  readonly #served = new Set<Http2Served>();
+  readonly #served = new LinkedList<Http2Served>();
   /** Requests that wait for the settings of the instance. */
   #held: Http2Served[] = [];
   readonly #heldMax: number;
@@ -165,12 +166,8 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
   /** A request has been sending its body for a while, so it may last. Short ones share a connection. */
   get hasUpload(): boolean {
     const latest = this.#home.now() - UPLOAD_MS;
-    // The oldest come first.
-    for (const { enteredAt, isSending } of this.#served) {
-      if (enteredAt > latest) return false;
-      if (isSending) return true;
-    }
-    return false;
+    const oldest = this.#served.find(({ enteredAt, isSending }) => isSending || enteredAt > latest);
+    return oldest !== undefined && oldest.enteredAt <= latest;
   }
 
   get isBlocked(): boolean {
@@ -193,7 +190,7 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
 
   /** Takes a request that another connection has held. */
   startHeld(served: Http2Served): void {
-    served.siblings?.delete(served);
+    served.entry?.remove();
     this.#enter(served);
     if (this.#http2.isSettled) served.startHeld(this.#http2);
     else this.#held.push(served);
@@ -201,8 +198,7 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
 
   #enter(served: Http2Served): void {
     this.#usedAt = served.movedAt = served.enteredAt = this.#home.now();
-    this.#served.add(served);
-    served.siblings = this.#served;
+    served.entry = this.#served.add(served);
   }
 
   isUnused(now: number, forMs: number): boolean {
@@ -213,7 +209,7 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
 
   /** Fails requests whose response does not begin in time, and ends those that are answered but not read. */
   checkSilence(now: number, forMs: number): void {
-    for (const served of [...this.#served]) {
+    for (const served of this.#served.list()) {
       if (served.isUnread && now - served.movedAt > UNREAD_MS) served.endUnread();
       if (served.hasHead || now - served.movedAt <= forMs) continue;
       const message = `${this.#name} was silent for ${forMs} ms before its response`;
@@ -226,8 +222,8 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#held = [];
-    const served = [...this.#served];
-    this.#served.clear();
+    const served = this.#served.list();
+    for (const { entry } of served) entry?.remove();
     if (error !== undefined) for (const each of served) each.fail(error);
     this.#http2.flush();
     this.#http2.close(CODE.cancel);

@@ -1,6 +1,17 @@
 /** A request on a client's HTTP/2 connection, and its response. */
 
-import { latin1, memory, readText, SCRATCH, writeBytes, writeText } from "../bytes/arena.ts";
+import {
+  copyRange,
+  endLine,
+  literal,
+  memory,
+  NO_BYTES,
+  readInternedText,
+  SCRATCH,
+  writeBytes,
+  writeLiteral,
+  writeText,
+} from "../bytes/arena.ts";
 import { GrapevineError } from "../errors.ts";
 import { BODY_NONE, BODY_TUNNEL, BodyReader } from "../http/body.ts";
 import { entryOf, type ListenerMode } from "../http/destination.ts";
@@ -9,10 +20,12 @@ import { removeFields, section } from "../http/field-lines.ts";
 import { head, REFUSED } from "../http/head.ts";
 import { judgeRequest, judgeTrailers } from "../http/judge.ts";
 import { type JudgedRequest, readJudgedRequest } from "../http/judged-request.ts";
+import { headField } from "../http/rewrite-head.ts";
 import type { Http2Connection } from "../http2/connection.ts";
 import { CODE } from "../http2/frames.ts";
 import { grpcStatusLines, grpcTimeoutMs } from "../http2/grpc.ts";
-import { block, writeLines, writeStatus } from "../http2/hpack.ts";
+import { block } from "../http2/hpack.ts";
+import { writeLines, writeStatus } from "../http2/hpack-writer.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
 import type { Caller } from "../router/caller.ts";
 import type { ProxyUser } from "../router/front.ts";
@@ -26,9 +39,9 @@ import { addForwarded } from "./forwarded.ts";
 
 /** Heads are converted to text here, clear of the header block they are read from. */
 const TEXT = SCRATCH + 256 * 1024;
-const CR_LF = latin1("\r\n");
-const SPACE = latin1(" ");
-const HOST = latin1(" HTTP/1.1\r\nHost: ");
+const SPACE = literal(" ");
+const HOST = literal(" HTTP/1.1\r\nHost: ");
+const REQUEST_ID = literal("grapevine-request-id: ");
 const GRPC_FAILURE = "content-type: application/grpc\r\n";
 
 /** Shared by the requests of a connection. */
@@ -95,9 +108,7 @@ export class Http2Request implements Caller, StreamHandler {
       this.onFail(destination);
       return;
     }
-    const deadlineLeftMs = this.#isGrpc
-      ? grpcTimeoutMs(readText(section.start, head.end))
-      : undefined;
+    const deadlineLeftMs = this.#isGrpc ? grpcTimeoutMs(headField("grpc-timeout")) : undefined;
     const entry = entryOf(mode, conn.serverName);
     const { scheme = "http" } = entry ?? {};
     if (destination.kind === "mesh") addForwarded(conn.address, request.authority, scheme);
@@ -109,7 +120,7 @@ export class Http2Request implements Caller, StreamHandler {
       remote: conn.remote,
       entry,
       user,
-      ...(deadlineLeftMs === undefined ? {} : { deadlineLeftMs }),
+      deadlineLeftMs,
     };
     const created = requests.create(front, this.#body, this);
     this.#request = created;
@@ -118,7 +129,7 @@ export class Http2Request implements Caller, StreamHandler {
   }
 
   onHeaders(isLast: boolean): void {
-    const end = writeBytes(CR_LF, block.linesEnd);
+    const end = endLine(block.linesEnd);
     const isFine = isLast && block.fault === "" && block.status.at === 0;
     if (!isFine || judgeTrailers(block.lines, end, SCRATCH) < 0) {
       this.#breakOff(`invalid trailers: ${block.fault || head.message}`);
@@ -141,7 +152,7 @@ export class Http2Request implements Caller, StreamHandler {
     }
     const next = this.#unsent.chunks.length === 0 ? this.#take(at, end) : at;
     if (next < end) this.#unsent.chunks.push(memory.slice(next, end));
-    if (isLast) this.#unsent.end = new Uint8Array(0);
+    if (isLast) this.#unsent.end = NO_BYTES;
     this.#sendOn();
   }
 
@@ -192,8 +203,7 @@ export class Http2Request implements Caller, StreamHandler {
     if (head.upgrade !== 0) removeFields(["upgrade"]);
     const { status, end: headEnd } = head;
     this.#hasHead = true;
-    const id = `grapevine-request-id: ${this.#requestId}\r\n`;
-    const fieldsEnd = writeText(id, headEnd);
+    const fieldsEnd = endLine(writeText(this.#requestId ?? "", writeLiteral(REQUEST_ID, headEnd)));
     this.#home.connection.writeHeaders(
       this.#stream,
       (to) => writeLines(section.start, fieldsEnd, writeStatus(status, to)),
@@ -207,7 +217,11 @@ export class Http2Request implements Caller, StreamHandler {
     const { chunks } = this.#unanswered;
     const hasTrailers = (word & FLAG_TRAILERS) !== 0;
     const isLast = (word & FLAG_END) !== 0;
-    if (isLast) this.#unanswered.end = memory.slice(at, hasTrailers ? end : at);
+    if (isLast && hasTrailers && chunks.length === 0) {
+      this.#writeEnd(at, end);
+      return;
+    }
+    if (isLast) this.#unanswered.end = hasTrailers ? memory.slice(at, end) : NO_BYTES;
     if (!hasTrailers && end > at) {
       const next = chunks.length === 0 ? this.#write(at, end, true) : at;
       if (next < end) chunks.push(memory.slice(next, end));
@@ -238,10 +252,10 @@ export class Http2Request implements Caller, StreamHandler {
   #judge(isLast: boolean): JudgedRequest | GrapevineError {
     const { method, path, authority } = block;
     let to = copy(method, TEXT);
-    to = copy(path, writeBytes(SPACE, to));
+    to = copy(path, writeLiteral(SPACE, to));
     if (authority.at === 0) to = writeText(" HTTP/1.1\r\n", to);
-    else to = writeBytes(CR_LF, copy(authority, writeBytes(HOST, to)));
-    const end = writeBytes(CR_LF, copy({ at: block.lines, end: block.linesEnd }, to));
+    else to = endLine(copy(authority, writeLiteral(HOST, to)));
+    const end = endLine(copyRange(block.lines, block.linesEnd, to));
     if (judgeRequest(TEXT, end, SCRATCH) < 0) return new GrapevineError(head.code, head.message);
     // Without a Content-Length, the last frame ends the body.
     head.isChunked = !isLast && head.length < 0;
@@ -310,15 +324,14 @@ export class Http2Request implements Caller, StreamHandler {
 
   #endAnswer(): void {
     const { end } = this.#unanswered;
+    if (end !== undefined) this.#writeEnd(SCRATCH, writeBytes(end, SCRATCH));
+  }
+
+  /** Ends the response with the trailer fields between `at` and `end`, if there are any. */
+  #writeEnd(at: number, end: number): void {
     const { connection } = this.#home;
-    if (end === undefined) return;
-    if (!this.#stream.hasSentEnd && end.length === 0) {
-      connection.writeData(this.#stream, SCRATCH, SCRATCH, true);
-    } else if (!this.#stream.hasSentEnd) {
-      memory.set(end, SCRATCH);
-      const write = (to: number) => writeLines(SCRATCH, SCRATCH + end.length, to);
-      connection.writeHeaders(this.#stream, write, true);
-    }
+    if (at === end) connection.writeData(this.#stream, at, end, true);
+    else connection.writeHeaders(this.#stream, (to) => writeLines(at, end, to), true);
     this.#over();
   }
 
@@ -359,7 +372,7 @@ export class Http2Request implements Caller, StreamHandler {
       return;
     }
     this.#unanswered.chunks.push(memory.slice(TEXT + body, end));
-    this.#unanswered.end = new Uint8Array(0);
+    this.#unanswered.end = NO_BYTES;
     this.onWindow();
   }
 }
@@ -372,7 +385,7 @@ function malformation(): string | undefined {
   const { method, path, scheme, fault } = block;
   if (fault !== "") return fault;
   if (block.status.at !== 0) return "a request with :status";
-  if (method.at === 0 || readText(method.at, method.end) === "CONNECT")
+  if (method.at === 0 || readInternedText(method.at, method.end) === "CONNECT")
     return "a missing or unsupported method";
   if (path.at === 0 || scheme.at === 0) return "a request without :path or :scheme";
   const isPath = path.end > path.at && (memory[path.at] === SLASH || memory[path.at] === ASTERISK);
@@ -380,6 +393,5 @@ function malformation(): string | undefined {
 }
 
 function copy({ at, end }: { readonly at: number; readonly end: number }, to: number): number {
-  memory.copyWithin(to, at, end);
-  return to + end - at;
+  return copyRange(at, end, to);
 }

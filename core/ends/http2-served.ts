@@ -1,14 +1,27 @@
 /** A request to an instance that speaks HTTP/2, and its response. */
-import { buffer, latin1, memory, SCRATCH, writeBytes, writeText } from "../bytes/arena.ts";
+import {
+  buffer,
+  copyRange,
+  endLine,
+  literal,
+  memory,
+  NO_BYTES,
+  SCRATCH,
+  writeBytes,
+  writeLiteral,
+  writeText,
+} from "../bytes/arena.ts";
 import { type Executed, GrapevineError, type RequestErrorCode } from "../errors.ts";
 import { removeFields, section } from "../http/field-lines.ts";
 import { head, REFUSED } from "../http/head.ts";
 import { judgeCarriedTrailers, judgeResponse, judgeTrailers } from "../http/judge.ts";
 import type { Http2Connection } from "../http2/connection.ts";
 import { CODE } from "../http2/frames.ts";
-import { block, writeLines, writeRequestLine } from "../http2/hpack.ts";
+import { block } from "../http2/hpack.ts";
+import { writeLines, writeRequestLine } from "../http2/hpack-writer.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
 import { decodeError } from "../link/failures.ts";
+import type { ListEntry } from "../linked-list.ts";
 import {
   DATA,
   FLAG_END,
@@ -24,7 +37,7 @@ import { ChunkWriter } from "./chunk-writer.ts";
 import type { Visit } from "./gate.ts";
 
 const TEXT = SCRATCH + 256 * 1024;
-const CR_LF = latin1("\r\n");
+const VERSION = literal("HTTP/1.1 ");
 
 export class Http2Served implements StreamEnd, StreamHandler {
   readonly #stream: Stream;
@@ -37,8 +50,8 @@ export class Http2Served implements StreamEnd, StreamHandler {
   /** The header block of a request that waits for its stream. */
   #heldBlock: Uint8Array | undefined;
   #http2!: Http2Stream;
-  /** All requests on the same connection. */
-  siblings: Set<Http2Served> | undefined;
+  /** Its place among the requests on its connection. */
+  entry: ListEntry<Http2Served> | undefined;
   /** Parts of the request body that wait for the instance's window. */
   #unsent: Uint8Array[] = [];
   /** Set once the request has ended: trailer fields, possibly empty. */
@@ -136,7 +149,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
   onLost(_stream: Stream, error: GrapevineError): void {
     // After an early response, the instance may still wait for the rest of the request.
     this.#connection?.reset(this.#http2, CODE.cancel);
-    this.siblings?.delete(this);
+    this.entry?.remove();
     this.#finish(error);
   }
 
@@ -171,9 +184,9 @@ export class Http2Served implements StreamEnd, StreamHandler {
       return;
     }
     const { status, lines, linesEnd, fault } = block;
-    let to = writeText("HTTP/1.1 ", TEXT);
-    to = writeText(" \r\n", copy(status.at, status.end, to));
-    const end = writeBytes(CR_LF, copy(lines, linesEnd, to));
+    let to = writeLiteral(VERSION, TEXT);
+    to = writeText(" \r\n", copyRange(status.at, status.end, to));
+    const end = endLine(copyRange(lines, linesEnd, to));
     const stream = this.#stream;
     const isAnswer = fault === "" && status.at !== 0 && block.method.at === 0;
     const next = isAnswer ? judgeResponse(TEXT, end, stream.frame()) : -1;
@@ -181,7 +194,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
       this.#blame("upstream_invalid", `sent an invalid response: ${fault || head.message}`);
       return;
     }
-    const headEnd = writeBytes(CR_LF, head.end);
+    const headEnd = endLine(head.end);
     this.movedAt = this.#clock.now();
     if (head.status < 200) {
       stream.send(INFORM, headEnd, 0);
@@ -200,7 +213,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
       return;
     }
     this.#heldBytes += end - at;
-    this.#passOn(this.#answer.write(memory.slice(at, end)));
+    this.#passOn(this.#answer.writeRange(at, end));
     if (!isLast) return;
     this.#answer.end([]);
     this.#finish();
@@ -212,7 +225,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
       this.#connection = undefined;
       this.#unsent = [];
       this.#hasReadEnough = true;
-      this.siblings?.delete(this);
+      this.entry?.remove();
       this.#endRequest();
       return;
     }
@@ -247,17 +260,17 @@ export class Http2Served implements StreamEnd, StreamHandler {
   }
 
   #onTrailers(isLast: boolean): void {
-    const end = writeBytes(CR_LF, block.linesEnd);
+    const end = endLine(block.linesEnd);
     if (!isLast || block.fault !== "" || judgeTrailers(block.lines, end, SCRATCH) < 0) {
       this.#blame("upstream_invalid", "sent invalid trailers");
       return;
     }
-    this.#answer.endWith(memory.slice(SCRATCH, head.end));
+    this.#answer.endWith(SCRATCH, head.end);
     this.#finish();
   }
 
   #send(at: number, end: number, isLast: boolean): void {
-    if (isLast) this.#end = new Uint8Array(0);
+    if (isLast) this.#end = NO_BYTES;
     const connection = this.#unsent.length === 0 ? this.#connection : undefined;
     const next = connection?.writeData(this.#http2, at, end, isLast) ?? at;
     if (next < end) this.#unsent.push(memory.slice(next, end));
@@ -274,14 +287,14 @@ export class Http2Served implements StreamEnd, StreamHandler {
 
   /** Stays with its connection until the instance has both answered and received everything. */
   #leave(): void {
-    if (this.#isOver && this.#http2.hasSentEnd) this.siblings?.delete(this);
+    if (this.#isOver && this.#http2.hasSentEnd) this.entry?.remove();
   }
 
   #finish(error?: GrapevineError): void {
     if (this.#isOver) return;
     this.#isOver = true;
     if (error === undefined) this.#leave();
-    else this.siblings?.delete(this);
+    else this.entry?.remove();
     this.#visit.end(error);
   }
 }
@@ -305,9 +318,4 @@ function isLastFrame(word: number): boolean {
 
 function neverSent({ short, message, retryable }: GrapevineError): GrapevineError {
   return new GrapevineError(short, message, { executed: "no", retryable });
-}
-
-function copy(at: number, end: number, to: number): number {
-  memory.copyWithin(to, at, end);
-  return to + end - at;
 }

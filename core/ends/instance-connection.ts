@@ -3,7 +3,7 @@
  * it. It reads the responses. When a request fails, it determines whether the request may have run:
  * it surely did not if no byte of it left this process.
  */
-import { latin1, writeBytes } from "../bytes/arena.ts";
+import { endLine } from "../bytes/arena.ts";
 import { GrapevineError, isRequestErrorCode, type RequestErrorCode } from "../errors.ts";
 import { answerBodyKind, INFORMATIONAL_MAX, keepAliveMs } from "../http/answer-framing.ts";
 import { BODY_NONE, BODY_TUNNEL, BODY_UNTIL_CLOSE, BodyReader } from "../http/body.ts";
@@ -27,7 +27,6 @@ export interface ConnectionPool {
 
 /** The status of a TCP connection that is open. */
 const CONNECTED = 200;
-const CR_LF = latin1("\r\n");
 
 export class InstanceConnection implements ConnHandler, Server {
   conn!: Conn;
@@ -186,7 +185,7 @@ export class InstanceConnection implements ConnHandler, Server {
     this.keepAliveMs = keepAliveMs();
     const { length, isChunked } = head;
     const kind = answerBodyKind(served.isHead);
-    const headEnd = writeBytes(CR_LF, head.end);
+    const headEnd = endLine(head.end);
     this.#body.begin(kind, length);
     this.#body.end = headEnd;
     let rest = next;
@@ -210,7 +209,7 @@ export class InstanceConnection implements ConnHandler, Server {
     this.#informed += 1;
     if (this.#informed > INFORMATIONAL_MAX)
       return refuse(`more than ${INFORMATIONAL_MAX} 1xx responses in a second`);
-    stream.send(INFORM, writeBytes(CR_LF, head.end), 0);
+    stream.send(INFORM, endLine(head.end), 0);
     return next;
   }
 

@@ -3,7 +3,7 @@
  * head becomes an error response. After the head, it can only be signalled by breaking the
  * connection, so that the client never takes part of a body for the whole.
  */
-import { latin1, SCRATCH, writeBytes, writeText } from "../bytes/arena.ts";
+import { endLine, literal, SCRATCH, writeLiteral, writeText } from "../bytes/arena.ts";
 import type { GrapevineError } from "../errors.ts";
 import { BODY_CHUNKED, BODY_NONE, BODY_SIZED, BODY_UNTIL_CLOSE } from "../http/body.ts";
 import { type Asked, encodeFailure } from "../http/failure.ts";
@@ -13,14 +13,13 @@ import type { Conn } from "../sockets.ts";
 import { FLAG_UNSIZED } from "../stream/frames.ts";
 import { BodyWriter } from "./body-writer.ts";
 
-const CHUNKED = latin1("Transfer-Encoding: chunked\r\n");
-const NO_LENGTH = latin1("Content-Length: 0\r\n");
-const CLOSE = latin1("Connection: close\r\n");
-const KEEP_ALIVE = latin1("Connection: keep-alive\r\n");
-const UPGRADE = latin1("Connection: Upgrade\r\n");
-const CR_LF = latin1("\r\n");
-const REQUEST_ID = latin1("grapevine-request-id: ");
-const END = latin1("\r\n\r\n");
+const CHUNKED = literal("Transfer-Encoding: chunked\r\n");
+const NO_LENGTH = literal("Content-Length: 0\r\n");
+const CLOSE = literal("Connection: close\r\n");
+const KEEP_ALIVE = literal("Connection: keep-alive\r\n");
+const UPGRADE = literal("Connection: Upgrade\r\n");
+const REQUEST_ID = literal("grapevine-request-id: ");
+const END = literal("\r\n\r\n");
 
 export class Reply implements Asked {
   /** Undefined if the request never reached the router. */
@@ -57,7 +56,7 @@ export class Reply implements Asked {
   inform(): void {
     if (this.isOld) return;
     if (head.status === 100) this.awaitsBody = false;
-    this.#write(writeBytes(CR_LF, head.end));
+    this.#write(endLine(head.end));
   }
 
   /**
@@ -68,9 +67,9 @@ export class Reply implements Asked {
     this.hasHead = true;
     this.isKeptAlive = mayKeepAlive;
     let to = this.#frame(word);
-    if (head.upgrade !== 0) to = writeBytes(UPGRADE, to);
-    if (!this.isKeptAlive) to = writeBytes(CLOSE, to);
-    else if (this.isOld) to = writeBytes(KEEP_ALIVE, to);
+    if (head.upgrade !== 0) to = writeLiteral(UPGRADE, to);
+    if (!this.isKeptAlive) to = writeLiteral(CLOSE, to);
+    else if (this.isOld) to = writeLiteral(KEEP_ALIVE, to);
     const bodyStart = this.#endHead(to);
     const stop = this.#body.append(word, at, end, bodyStart);
     this.#write(stop === REFUSED ? bodyStart : stop);
@@ -82,7 +81,7 @@ export class Reply implements Asked {
     const { upgrade = "" } = this.#request;
     this.hasHead = true;
     const named = head.upgrade === 0 ? writeText(`Upgrade: ${upgrade}\r\n`, head.end) : head.end;
-    this.#write(this.#endHead(writeBytes(UPGRADE, named)));
+    this.#write(this.#endHead(writeLiteral(UPGRADE, named)));
   }
 
   /** Returns false if the body does not match the head. */
@@ -106,11 +105,11 @@ export class Reply implements Asked {
     }
     if ((word & FLAG_UNSIZED) === 0) {
       this.#body.begin(BODY_SIZED, Math.max(0, length));
-      return length < 0 ? writeBytes(NO_LENGTH, end) : end;
+      return length < 0 ? writeLiteral(NO_LENGTH, end) : end;
     }
     if (!this.isOld) {
       this.#body.begin(BODY_CHUNKED, 0);
-      return writeBytes(CHUNKED, end);
+      return writeLiteral(CHUNKED, end);
     }
     this.#body.begin(BODY_UNTIL_CLOSE, 0);
     this.isKeptAlive = false;
@@ -118,7 +117,7 @@ export class Reply implements Asked {
   }
 
   #endHead(to: number): number {
-    return writeBytes(END, writeText(this.requestId ?? "", writeBytes(REQUEST_ID, to)));
+    return writeLiteral(END, writeText(this.requestId ?? "", writeLiteral(REQUEST_ID, to)));
   }
 
   #write(end: number): void {

@@ -2,7 +2,15 @@
  * A request or TCP connection that an instance serves: a stream on one side, a connection to the
  * instance on the other.
  */
-import { buffer, latin1, memory, SCRATCH, writeBytes, writeText } from "../bytes/arena.ts";
+import {
+  buffer,
+  endLine,
+  literal,
+  memory,
+  SCRATCH,
+  writeLiteral,
+  writeText,
+} from "../bytes/arena.ts";
 import { Kept } from "../bytes/kept.ts";
 import { GrapevineError } from "../errors.ts";
 import { BODY_CHUNKED, BODY_SIZED, BODY_TUNNEL } from "../http/body.ts";
@@ -28,8 +36,7 @@ export interface Server {
 const PLAIN_TEXT =
   "a TCP connection to a service that speaks HTTP must use TLS; register the service as tcp, or " +
   "send it requests";
-const CHUNKED = latin1("Transfer-Encoding: chunked\r\n");
-const CR_LF = latin1("\r\n");
+const CHUNKED = literal("Transfer-Encoding: chunked\r\n");
 /** An empty send buffer accepts a write up to this size whole or not at all. */
 const ONE_WRITE_BYTES = 16 * 1024;
 
@@ -98,7 +105,7 @@ export class ServedRequest implements StreamEnd {
     if (isUnsized) this.#body.begin(BODY_CHUNKED, 0);
     else this.#body.begin(BODY_SIZED, Math.max(0, head.length));
     this.bodyBytes = end - at;
-    const start = writeBytes(CR_LF, this.#addConnection(isUnsized));
+    const start = endLine(this.#addConnection(isUnsized));
     const stop = this.#body.append(word, at, end, start);
     return stop === REFUSED ? this.#misframed("no") : stop;
   }
@@ -203,7 +210,7 @@ export class ServedRequest implements StreamEnd {
     if (head.takesTrailers && this.asksUpgrade) to = writeText("Connection: TE, Upgrade\r\n", to);
     else if (head.takesTrailers) to = writeText("Connection: TE\r\n", to);
     else if (this.asksUpgrade) to = writeText("Connection: Upgrade\r\n", to);
-    return isUnsized ? writeBytes(CHUNKED, to) : to;
+    return isUnsized ? writeLiteral(CHUNKED, to) : to;
   }
 
   #misframed(executed: "no" | "unknown"): GrapevineError {

@@ -2,7 +2,15 @@
  * Parses the field lines of a section and copies them one by one. Hop-by-hop fields are not copied
  * (RFC 9110 §7.6.1); those that affect framing or routing are recorded.
  */
-import { buffer, copyVisible, latin1, memory, readText, writeText } from "../bytes/arena.ts";
+import {
+  buffer,
+  copyVisible,
+  latin1,
+  memory,
+  readInternedText,
+  readText,
+  writeText,
+} from "../bytes/arena.ts";
 import { HEADER_FIELDS_MAX } from "../limits.ts";
 import { isTraceparent } from "../trace.ts";
 import {
@@ -208,12 +216,12 @@ function isName(at: number, lower: Uint8Array): boolean {
   return true;
 }
 
-function skipBlanks(at: number): number {
+export function skipBlanks(at: number): number {
   while (memory[at] === SPACE || memory[at] === 9) at += 1;
   return at;
 }
 
-function trimBlanks(from: number, end: number): number {
+export function trimBlanks(from: number, end: number): number {
   while (end > from && (memory[end - 1] === SPACE || memory[end - 1] === 9)) end -= 1;
   return end;
 }
@@ -234,7 +242,9 @@ function hasOption(colon: number, stop: number, option: string): boolean {
 
 /** Only "trailers" is forwarded, because it does not concern this hop. */
 function takeTe(colon: number, stop: number, start: number, end: number): number {
-  if (head.takesTrailers || !hasOption(colon, stop, "trailers")) return start;
+  // Every gRPC call has exactly this value, which need not be parsed.
+  const isExact = readInternedText(colon + 1, stop) === " trailers";
+  if (head.takesTrailers || !(isExact || hasOption(colon, stop, "trailers"))) return start;
   head.takesTrailers = true;
   if (end - start === 14) return end;
   return writeText("TE: trailers\r\n", start);

@@ -1,6 +1,14 @@
 /** Rewrites the neutral head in SCRATCH, as specified by routes. */
-import { buffer, memory, readText, SCRATCH, writeText } from "../bytes/arena.ts";
-import { readFields, section } from "./field-lines.ts";
+import {
+  buffer,
+  lineEnd,
+  memory,
+  readInternedText,
+  readText,
+  SCRATCH,
+  writeText,
+} from "../bytes/arena.ts";
+import { readFields, section, skipBlanks, trimBlanks } from "./field-lines.ts";
 import { COLON, head, LF } from "./head.ts";
 import { editFields, type HeaderEdit } from "./header-edits.ts";
 import type { RawHeaders } from "./message.ts";
@@ -11,15 +19,21 @@ function headFields(): RawHeaders {
 
 /** One field. Several lines of one name count as one list. */
 export function headField(name: string): string | undefined {
+  return findField(name, section.start, head.end);
+}
+
+/** Like `headField`, among the field lines between `first` and `end`. */
+export function findField(name: string, first: number, end: number): string | undefined {
   let found: string | undefined;
-  for (let at = section.start; at < head.end; ) {
-    const next = buffer.indexOf(LF, at) + 1;
+  for (let at = first; at < end; ) {
+    const stop = lineEnd(at, end);
     const colon = at + name.length;
-    if (memory[colon] === COLON && isNamed(at, name)) {
-      const value = readText(colon + 1, next - 2).replace(/^[ \t]+|[ \t]+$/g, "");
+    if (colon < stop && memory[colon] === COLON && isNamed(at, name)) {
+      const from = skipBlanks(colon + 1);
+      const value = readInternedText(from, trimBlanks(from, stop));
       found = found === undefined ? value : `${found},${value}`;
     }
-    at = next;
+    at = stop + 2;
   }
   return found;
 }

@@ -1,5 +1,5 @@
 /** Parses request and status lines (RFC 9112 §3 and §4), and copies them for links. */
-import { copyBytes, latin1, memory, readText, writeBytes } from "../bytes/arena.ts";
+import { copyBytes, latin1, literal, memory, readText, writeLiteral } from "../bytes/arena.ts";
 import { REQUEST_LINE_BYTES_MAX } from "../limits.ts";
 import {
   bad,
@@ -55,7 +55,7 @@ export function judgeRequestLine(start: number, end: number, to: number): number
   head.targetEnd = at;
   const written = copyTarget(first, methodEnd, to);
   if (written < 0) return written;
-  head.end = writeBytes(VERSION_AND_END, written);
+  head.end = writeLiteral(VERSION_AND_END, written);
   return at + 11;
 }
 
@@ -94,7 +94,7 @@ function judgeVersion(at: number): number {
 }
 
 const HTTP_1 = latin1("HTTP/1.");
-const VERSION_AND_END = latin1(" HTTP/1.1\r\n");
+const VERSION_AND_END = literal(" HTTP/1.1\r\n");
 
 /** Writes the method and the target in origin form. An absolute target also determines the host. */
 function copyTarget(first: number, methodEnd: number, to: number): number {

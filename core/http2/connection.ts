@@ -3,9 +3,11 @@
  * streams. Handlers interpret the streams.
  */
 import { memory, SCRATCH } from "../bytes/arena.ts";
+import { IdTable } from "../id-table.ts";
 import { HEAD_BYTES_MAX } from "../limits.ts";
 import type { Conn } from "../sockets.ts";
 import type { Millis } from "../types.ts";
+import { EndedStreams } from "./ended-streams.ts";
 import { frameRule } from "./frame-rules.ts";
 import { FrameWriter } from "./frame-writer.ts";
 import {
@@ -24,7 +26,8 @@ import {
   SETTING,
   streamsReset,
 } from "./frames.ts";
-import { BlockReader, writeTableSize } from "./hpack.ts";
+import { BlockReader } from "./hpack.ts";
+import { writeTableSize } from "./hpack-writer.ts";
 import { Http2Stream, STREAM_WINDOW_BYTES, type StreamHandler } from "./http2-stream.ts";
 import { PeerBudget } from "./peer-budget.ts";
 
@@ -58,9 +61,6 @@ const QUEUED_BYTES_MAX = 256 * 1024;
  */
 const OWN_RESETS_MAX = 500;
 
-/** Ended streams that are remembered, to distinguish late frames from invalid ones. */
-const ENDED_MAX = 512;
-
 const UNUSED: StreamHandler = {
   onHeaders() {},
   onData() {},
@@ -80,10 +80,11 @@ export class Http2Connection {
   readonly #owner: ConnectionOwner;
   readonly #options: Http2Options;
   readonly #blocks = new BlockReader();
-  readonly #streams = new Map<number, Http2Stream>();
+  readonly #streams = new IdTable<Http2Stream>();
   readonly #writer: FrameWriter;
-  /** Streams that have ended recently: true for those that this side has reset. */
-  readonly #ended = new Map<number, boolean>();
+  readonly #ended = new EndedStreams();
+  /** Counts the turns that waiting streams have had. */
+  #turns = 0;
   #isPrefaceRead: boolean;
   /** The last stream opened by the peer, and the next one to be opened by this side. */
   #lastStream = 0;
@@ -168,9 +169,8 @@ export class Http2Connection {
   }
 
   open(handler: StreamHandler): Http2Stream {
-    const stream = new Http2Stream(this.#nextStream, this.#streamWindow, handler);
+    const stream = this.#add(this.#nextStream, handler);
     this.#nextStream += 2;
-    this.#streams.set(stream.id, stream);
     return stream;
   }
 
@@ -212,7 +212,7 @@ export class Http2Connection {
     if (this.#isOver || !this.#streams.delete(stream.id)) return;
     stream.handler = UNUSED;
     this.#ownResets += 1;
-    this.#onEnded(stream.id, true);
+    this.#ended.addReset(stream.id);
     this.#writer.reset(stream.id, code);
   }
 
@@ -220,7 +220,7 @@ export class Http2Connection {
   take(stream: Http2Stream, bytes: number): void {
     stream.owedBytes += bytes;
     if (stream.hasGotEnd || stream.owedBytes * 2 < STREAM_WINDOW_BYTES) return;
-    if (!this.#streams.has(stream.id)) return;
+    if (this.#streams.get(stream.id) === undefined) return;
     this.#writer.window(stream.id, stream.owedBytes);
     stream.ownWindow += stream.owedBytes;
     stream.owedBytes = 0;
@@ -256,24 +256,37 @@ export class Http2Connection {
   /** Resumes the streams that wait to send. They take turns. */
   onDrain(): void {
     this.#isCongested = false;
-    for (let isAnyAwake = true; isAnyAwake; ) {
-      isAnyAwake = false;
-      for (const stream of [...this.#streams.values()]) {
-        if (!this.#canSend(stream)) continue;
-        // Next time, the others come first.
-        this.#streams.delete(stream.id);
-        this.#streams.set(stream.id, stream);
+    for (let ready = this.#ready(); ready.length > 0; ready = this.#ready()) {
+      for (const stream of ready) {
+        if (!this.#canSend(stream) || this.#streams.get(stream.id) === undefined) continue;
+        this.#turns += 1;
+        stream.lastTurn = this.#turns;
         this.#wake(stream);
-        isAnyAwake = true;
       }
     }
+  }
+
+  /** Waiting streams that can send now. The one that has waited longest is first. */
+  #ready(): Http2Stream[] {
+    const ready: Http2Stream[] = [];
+    this.#streams.each((stream) => {
+      if (this.#canSend(stream)) ready.push(stream);
+    });
+    return ready.sort((one, other) => one.lastTurn - other.lastTurn || one.id - other.id);
+  }
+
+  #add(id: number, handler: StreamHandler): Http2Stream {
+    const stream = new Http2Stream(id, this.#streamWindow, handler);
+    stream.lastTurn = this.#turns;
+    this.#streams.set(id, stream);
+    return stream;
   }
 
   /** The connection has ended. */
   close(code: number): void {
     this.#writer.close();
     this.#isOver = true;
-    const streams = [...this.#streams.values()];
+    const streams = this.#streams.list();
     this.#streams.clear();
     for (const { handler } of streams) handler.onReset(code);
   }
@@ -357,7 +370,7 @@ export class Http2Connection {
     const now = this.#options.now();
     const stream = this.#streams.get(id);
     this.#close(id, code);
-    if (this.#withdrawn.has(id)) this.#onEnded(id, false);
+    if (this.#withdrawn.has(id)) this.#ended.addClosed(id);
     if (!this.#options.isServer || stream === undefined) return;
     // A pause may itself have been the reason why the client gave up.
     const isDelayed = stream.openedAt < this.#resumedAt;
@@ -388,7 +401,7 @@ export class Http2Connection {
     const stream = this.#streams.get(id);
     if (stream === undefined) {
       if (this.#isIdle(id)) this.#fail(CODE.protocol, "DATA for a stream that was never opened");
-      else if (this.#ended.get(id) !== true) this.#writer.reset(id, CODE.streamClosed);
+      else if (!this.#ended.isReset(id)) this.#writer.reset(id, CODE.streamClosed);
       return;
     }
     stream.ownWindow -= length;
@@ -455,29 +468,27 @@ export class Http2Connection {
 
   #begun(id: number, isLast: boolean): void {
     if (id <= this.#lastStream || id % 2 === 0) {
-      const isReset = this.#ended.get(id);
       // The peer may have sent it before it learned of the reset.
-      if (isReset === true) return;
-      const code = isReset === false ? CODE.streamClosed : CODE.protocol;
+      if (this.#ended.isReset(id)) return;
+      const code = this.#ended.isClosed(id) ? CODE.streamClosed : CODE.protocol;
       this.#fail(code, `a request on stream ${id}, which cannot be opened`);
       return;
     }
     this.#lastStream = id;
     if (this.#withdrawn.has(id)) {
       // What the client has sent before the reset is ignored.
-      this.#onEnded(id, true);
+      this.#ended.addReset(id);
       this.#pauseFor(this.#budget.takeDelayed(this.#options.now()));
       return;
     }
     if (this.#hasLeft || this.#streams.size >= STREAMS_MAX) {
-      this.#onEnded(id, true);
+      this.#ended.addReset(id);
       this.#writer.reset(id, CODE.refusedStream);
       return;
     }
-    const stream = new Http2Stream(id, this.#streamWindow, UNUSED);
+    const stream = this.#add(id, UNUSED);
     stream.openedAt = this.#options.now();
     stream.hasGotEnd = isLast;
-    this.#streams.set(id, stream);
     this.#owner.onRequest(stream, isLast);
     this.#settle(stream);
   }
@@ -512,7 +523,9 @@ export class Http2Connection {
         if (value > WINDOW_BYTES_MAX) this.#fail(CODE.flowControl, "a window that is too large");
         const growth = value - this.#streamWindow;
         this.#streamWindow = value;
-        for (const stream of this.#streams.values()) stream.window += growth;
+        this.#streams.each((stream) => {
+          stream.window += growth;
+        });
       }
     }
   }
@@ -521,7 +534,7 @@ export class Http2Connection {
   #readGoAway(lastStream: number): void {
     this.#owner.onGoAway();
     if (this.#options.isServer) return;
-    for (const { id } of [...this.#streams.values()]) {
+    for (const { id } of this.#streams.list()) {
       if (id > lastStream) this.#close(id, CODE.refusedStream);
     }
   }
@@ -575,7 +588,7 @@ export class Http2Connection {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
     this.#streams.delete(id);
-    this.#onEnded(id, false);
+    this.#ended.addClosed(id);
     stream.handler.onReset(code);
   }
 
@@ -586,16 +599,7 @@ export class Http2Connection {
 
   #settle(stream: Http2Stream): void {
     const isOver = stream.hasSentEnd && stream.hasGotEnd;
-    if (isOver && this.#streams.delete(stream.id)) this.#onEnded(stream.id, false);
-  }
-
-  #onEnded(id: number, isReset: boolean): void {
-    this.#ended.set(id, isReset);
-    if (this.#ended.size <= ENDED_MAX) return;
-    for (const oldest of this.#ended.keys()) {
-      this.#ended.delete(oldest);
-      return;
-    }
+    if (isOver && this.#streams.delete(stream.id)) this.#ended.addClosed(stream.id);
   }
 
   /** An idle stream may only receive HEADERS. */

@@ -3,6 +3,9 @@
  * Failures of the mesh are reported in the same way, so that every gRPC client understands them.
  */
 import type { GrapevineError } from "../errors.ts";
+import type { RawHeaders } from "../http/message.ts";
+import { findField, headField } from "../http/rewrite-head.ts";
+import { NO_FIELDS } from "../http/syntax.ts";
 
 const CANCELLED = 1;
 const DEADLINE_EXCEEDED = 4;
@@ -22,9 +25,23 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 };
 
 /** The value of the grpc-timeout field in milliseconds; undefined without a valid one. */
-export function grpcTimeoutMs(lines: string): number | undefined {
-  const found = /^grpc-timeout: (\d{1,8})([HMSmun])\r$/m.exec(lines);
+export function grpcTimeoutMs(value: string | undefined): number | undefined {
+  const found = value === undefined ? null : /^(\d{1,8})([HMSmun])$/.exec(value);
   return found === null ? undefined : Number(found[1]) * (UNIT_MS[found[2] ?? ""] as number);
+}
+
+const CONTENT_TYPE: RawHeaders = ["content-type", "application/grpc"];
+
+/** The fields by which policies judge the response head in SCRATCH, which is that of a call. */
+export function grpcHeadFields(): RawHeaders {
+  const status = headField("grpc-status");
+  return status === undefined ? CONTENT_TYPE : [...CONTENT_TYPE, "grpc-status", status];
+}
+
+/** The same for the trailer fields between `at` and `end`. */
+export function grpcStatusFields(at: number, end: number): RawHeaders {
+  const status = findField("grpc-status", at, end);
+  return status === undefined ? NO_FIELDS : ["grpc-status", status];
 }
 
 /** Follows gRPC's mapping of HTTP statuses, but is more precise where the mesh knows more. */

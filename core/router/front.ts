@@ -48,7 +48,7 @@ export interface FrontRequest {
   /** The client's address. */
   readonly remote: string;
   /** Milliseconds until the caller stops waiting; HTTP through a proxy has no such limit. */
-  readonly deadlineLeftMs?: number;
+  readonly deadlineLeftMs?: number | undefined;
   /** Set if the request entered through a Gateway, whose routes then apply. */
   readonly entry?: GatewayEntry | undefined;
   /**

@@ -3,7 +3,7 @@
  * kept, up to a limit, so that a retry can start with the same bytes. Between attempts, it is
  * buffered.
  */
-import { latin1, memory, SCRATCH, writeBytes } from "../bytes/arena.ts";
+import { endLine, memory, SCRATCH } from "../bytes/arena.ts";
 import { Kept } from "../bytes/kept.ts";
 import type { BodyReader } from "../http/body.ts";
 import { head, REFUSED, refuse } from "../http/head.ts";
@@ -15,7 +15,6 @@ import { isOverlong, OVERLONG } from "./added-fields.ts";
 
 /** Body bytes that go out with the head. */
 const FIRST_BODY_BYTES = 16 * 1024;
-const CR_LF = latin1("\r\n");
 
 export class Outgoing {
   readonly #body: BodyReader;
@@ -63,7 +62,7 @@ export class Outgoing {
   begin(at: number, end: number): number {
     const body = this.#body;
     if (isOverlong()) return refuse("header_too_large", OVERLONG);
-    const bodyStart = writeBytes(CR_LF, head.end);
+    const bodyStart = endLine(head.end);
     this.#word = head.isChunked ? OPEN | FLAG_UNSIZED : OPEN;
     this.#staysOpen = head.upgrade !== 0;
     this.#headBytes = bodyStart - SCRATCH;

@@ -4,15 +4,15 @@
  * of this one. Every request ends once: its caller is notified, unless it has given up, and one decision
  * record is published.
  */
-import { buffer, latin1, readText, SCRATCH, writeBytes } from "../bytes/arena.ts";
+import { buffer, endLine, literal, readText, SCRATCH, writeLiteral } from "../bytes/arena.ts";
 import { GrapevineError, isRequestErrorCode, type RequestErrorCode } from "../errors.ts";
 import type { BodyReader } from "../http/body.ts";
-import { readFields } from "../http/field-lines.ts";
 import { head, REFUSED } from "../http/head.ts";
 import { isIdempotent, isSafe } from "../http/idempotence.ts";
 import { judgeResponse } from "../http/judge.ts";
 import { type RawHeaders, type ResponseHead, SWITCHING_PROTOCOLS } from "../http/message.ts";
 import { NO_FIELDS } from "../http/syntax.ts";
+import { grpcHeadFields, grpcStatusFields } from "../http2/grpc.ts";
 import { RESPONSE_HEAD_IDLE_MS, RESPONSE_HEAD_SLACK_MS } from "../limits.ts";
 import { decodeError } from "../link/failures.ts";
 import type { CarrierWaiter } from "../link/peer-record.ts";
@@ -58,8 +58,7 @@ const UNREAD: StreamEnd = {
 const NONE: readonly never[] = [];
 const CONTINUE = 100;
 const SERVER_ERROR = 500;
-const TRACEPARENT = latin1("traceparent: ");
-const CR_LF = latin1("\r\n");
+const TRACEPARENT = literal("traceparent: ");
 const TUNNEL_HEAD: ResponseHead = { status: 200, reason: "", headers: NO_FIELDS, body: "chunked" };
 
 /** Of answers that a route gives instead of an instance. */
@@ -360,10 +359,10 @@ export class Request implements StreamEnd, CarrierWaiter {
       this.#record.traceparent = readText(head.traceparent, head.traceparent + TRACEPARENT_BYTES);
       return;
     }
-    const at = writeBytes(TRACEPARENT, head.end);
+    const at = writeLiteral(TRACEPARENT, head.end);
     const end = writeTraceparent(this.id, random, sampledShare, at);
     this.#record.traceparent = readText(at, end);
-    head.end = writeBytes(CR_LF, end);
+    head.end = endLine(end);
   }
 
   #startOutside(host: string): void {
@@ -514,7 +513,8 @@ export class Request implements StreamEnd, CarrierWaiter {
     }
     const hasTrailers = (word & FLAG_TRAILERS) !== 0;
     if (!hasTrailers) this.#record.responseBytes += end - at;
-    if ((word & FLAG_END) !== 0) this.#onEnd(stream, hasTrailers ? readFields(at, end) : NO_FIELDS);
+    if ((word & FLAG_END) !== 0)
+      this.#onEnd(stream, hasTrailers ? grpcStatusFields(at, end) : NO_FIELDS);
     this.#caller.onBody(word, at, end);
   }
 
@@ -752,6 +752,6 @@ export class Request implements StreamEnd, CarrierWaiter {
 
 /** What policies look at; fields matter to them in calls of gRPC alone. */
 function judgedHead(): ResponseHead {
-  const headers = head.isGrpc ? readFields(SCRATCH, head.end) : NO_FIELDS;
+  const headers = head.isGrpc ? grpcHeadFields() : NO_FIELDS;
   return { status: head.status, reason: "", headers, body: 0 };
 }

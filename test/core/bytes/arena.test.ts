@@ -3,12 +3,15 @@ import { expect, it } from "vitest";
 import {
   copyBytes,
   copyVisible,
+  lineEnd,
+  literal,
   memory,
   readInternedText,
   readText,
   SCRATCH,
   writeBytes,
   writeHex32,
+  writeLiteral,
   writeText,
 } from "../../../core/bytes/arena.ts";
 
@@ -31,15 +34,20 @@ it("reads interned strings correctly, even if their hashes collide", () => {
 it("copies bytes of any length between any offsets, and nothing else", () => {
   const offset = fc.nat(7);
   fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 100 }), offset, offset, (bytes, from, to) => {
-      const [source, target] = [SCRATCH + from, SCRATCH + 500 + to];
-      const end = target + bytes.length;
-      memory.fill(1, SCRATCH, SCRATCH + 700);
-      expect(writeBytes(bytes, source)).toBe(source + bytes.length);
-      copyBytes(source, target, bytes.length);
-      expect(memory.slice(target, end)).toEqual(bytes);
-      expect([memory[target - 1], memory[end]]).toEqual([1, 1]);
-    }),
+    fc.property(
+      fc.uint8Array({ maxLength: 150, size: "max" }),
+      offset,
+      offset,
+      (bytes, from, to) => {
+        const [source, target] = [SCRATCH + from, SCRATCH + 500 + to];
+        const end = target + bytes.length;
+        memory.fill(1, SCRATCH, SCRATCH + 700);
+        expect(writeBytes(bytes, source)).toBe(source + bytes.length);
+        copyBytes(source, target, bytes.length);
+        expect(memory.slice(target, end)).toEqual(bytes);
+        expect([memory[target - 1], memory[end]]).toEqual([1, 1]);
+      },
+    ),
   );
 });
 
@@ -64,6 +72,26 @@ it("writes numbers with eight hexadecimal digits", () => {
     fc.property(fc.integer(), (value) => {
       const text = readText(SCRATCH, writeHex32(value, SCRATCH));
       expect(text).toBe((value >>> 0).toString(16).padStart(8, "0"));
+    }),
+  );
+});
+
+it("writes literals of any length, and nothing else", () => {
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 20, size: "max" }), (bytes) => {
+      memory.fill(1, SCRATCH, SCRATCH + 30);
+      const end = writeLiteral(literal(Buffer.from(bytes).toString("latin1")), SCRATCH + 1);
+      expect([...memory.subarray(SCRATCH, end + 1)]).toEqual([1, ...bytes, 1]);
+    }),
+  );
+});
+
+it("finds the end of a line", () => {
+  const byte = fc.constantFrom(0, 10, 12, 13, 14, 97, 98, 141, 255);
+  fc.assert(
+    fc.property(fc.array(byte, { maxLength: 30, size: "max" }), (bytes) => {
+      const end = writeBytes(Uint8Array.from(bytes), SCRATCH);
+      expect(lineEnd(SCRATCH, end) - SCRATCH).toBe([...bytes, 13].indexOf(13));
     }),
   );
 });

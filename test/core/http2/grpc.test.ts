@@ -11,7 +11,7 @@ describe("a gRPC timeout", () => {
     ["2", undefined],
     ["123456789S", undefined],
   ])("of %s is %s ms", (value, ms) => {
-    expect(grpcTimeoutMs(`te: trailers\r\ngrpc-timeout: ${value}\r\n`)).toBe(ms);
+    expect(grpcTimeoutMs(value)).toBe(ms);
   });
 });
 

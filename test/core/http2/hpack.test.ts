@@ -9,7 +9,8 @@ import {
   SCRATCH,
   writeText,
 } from "../../../core/bytes/arena.ts";
-import { BlockReader, block, writeLines, writeStatus } from "../../../core/http2/hpack.ts";
+import { BlockReader, block } from "../../../core/http2/hpack.ts";
+import { writeLines, writeStatus } from "../../../core/http2/hpack-writer.ts";
 
 /** Reads a block as hexadecimal digits. */
 function read(reader: BlockReader, hex: string): string | undefined {
@@ -121,7 +122,7 @@ describe("the reader of header blocks", () => {
 
   it("reads what the writer has written", () => {
     const name = fc.stringMatching(/^x-[a-z0-9-]{1,200}$/);
-    const value = fc.stringMatching(/^[!-~]([ -~]{0,300}[!-~])?$/);
+    const value = fc.stringMatching(/^[!-~]([ -~\tä]{0,300}[!-~])?$/, { size: "max" });
     fc.assert(
       fc.property(fc.array(fc.tuple(name, value), { maxLength: 9 }), (fields) => {
         const text = fields.map((field) => `${field.join(": ")}\r\n`).join("");
