@@ -13,12 +13,13 @@ import {
   writeText,
 } from "../bytes/arena.ts";
 import { GrapevineError } from "../errors.ts";
+import { isWorthInforming } from "../http/answer-framing.ts";
 import { BODY_NONE, BODY_TUNNEL, BodyReader } from "../http/body.ts";
 import { entryOf, type ListenerMode } from "../http/destination.ts";
 import { encodeFailure } from "../http/failure.ts";
 import { removeFields, section } from "../http/field-lines.ts";
 import { head, REFUSED } from "../http/head.ts";
-import { judgeRequest, judgeTrailers } from "../http/judge.ts";
+import { judgeCarriedTrailers, judgeRequest, judgeTrailers } from "../http/judge.ts";
 import { type JudgedRequest, readJudgedRequest } from "../http/judged-request.ts";
 import { headField } from "../http/rewrite-head.ts";
 import type { Http2Connection } from "../http2/connection.ts";
@@ -190,7 +191,8 @@ export class Http2Request implements Caller, StreamHandler {
 
   onInform(): void {
     const { status, end } = head;
-    const { connection } = this.#home;
+    const { connection, conn } = this.#home;
+    if (!isWorthInforming(conn)) return;
     connection.writeHeaders(
       this.#stream,
       (to) => writeLines(section.start, end, writeStatus(status, to)),
@@ -215,14 +217,12 @@ export class Http2Request implements Caller, StreamHandler {
 
   onBody(word: number, at: number, end: number): void {
     const { chunks } = this.#unanswered;
-    const hasTrailers = (word & FLAG_TRAILERS) !== 0;
-    const isLast = (word & FLAG_END) !== 0;
-    if (isLast && hasTrailers && chunks.length === 0) {
-      this.#writeEnd(at, end);
+    if ((word & FLAG_TRAILERS) !== 0) {
+      if ((word & FLAG_END) !== 0) this.#onTrailers(at, end);
       return;
     }
-    if (isLast) this.#unanswered.end = hasTrailers ? memory.slice(at, end) : NO_BYTES;
-    if (!hasTrailers && end > at) {
+    if ((word & FLAG_END) !== 0) this.#unanswered.end = NO_BYTES;
+    if (end > at) {
       const next = chunks.length === 0 ? this.#write(at, end, true) : at;
       if (next < end) chunks.push(memory.slice(next, end));
       const isThrough = next === end && this.#home.conn.queuedBytes === 0;
@@ -233,13 +233,31 @@ export class Http2Request implements Caller, StreamHandler {
     if (chunks.length === 0) this.#endAnswer();
   }
 
+  /** They come from another agent, and the encoder relies on well-formed lines. */
+  #onTrailers(at: number, end: number): void {
+    const fieldsEnd = judgeCarriedTrailers(at, end, SCRATCH);
+    if (fieldsEnd !== REFUSED) {
+      this.#endWith(SCRATCH, fieldsEnd);
+      return;
+    }
+    const error = new GrapevineError("upstream_invalid", `invalid trailers: ${head.message}`);
+    this.#request?.cancel(error);
+    this.onFail(error);
+  }
+
+  /** Sends trailer fields after the chunks that wait. */
+  #endWith(at: number, end: number): void {
+    if (this.#unanswered.chunks.length === 0) this.#writeEnd(at, end);
+    else this.#unanswered.end = memory.slice(at, end);
+  }
+
   onFail(error: GrapevineError): void {
     const { connection } = this.#home;
     const stream = this.#stream;
     this.#request = undefined;
     if (this.#isGrpc && this.#hasHead) {
       // The status of a call follows the messages that have arrived.
-      this.onBody(FLAG_END | FLAG_TRAILERS, TEXT, writeText(grpcStatusLines(error), TEXT));
+      this.#endWith(TEXT, writeText(grpcStatusLines(error), TEXT));
     } else if (this.#isGrpc) {
       const end = writeText(GRPC_FAILURE + grpcStatusLines(error), TEXT);
       connection.writeHeaders(stream, (to) => writeLines(TEXT, end, writeStatus(200, to)), true);

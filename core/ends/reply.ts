@@ -5,6 +5,7 @@
  */
 import { endLine, literal, SCRATCH, writeLiteral, writeText } from "../bytes/arena.ts";
 import type { GrapevineError } from "../errors.ts";
+import { isWorthInforming } from "../http/answer-framing.ts";
 import { BODY_CHUNKED, BODY_NONE, BODY_SIZED, BODY_UNTIL_CLOSE } from "../http/body.ts";
 import { type Asked, encodeFailure } from "../http/failure.ts";
 import { head, REFUSED } from "../http/head.ts";
@@ -54,7 +55,7 @@ export class Reply implements Asked {
 
   /** Forwards the 1xx head in SCRATCH. */
   inform(): void {
-    if (this.isOld) return;
+    if (this.isOld || !isWorthInforming(this.#conn)) return;
     if (head.status === 100) this.awaitsBody = false;
     this.#write(endLine(head.end));
   }

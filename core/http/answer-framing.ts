@@ -5,8 +5,16 @@ import { BODY_CHUNKED, BODY_NONE, BODY_SIZED, BODY_TUNNEL, BODY_UNTIL_CLOSE } fr
 import { head } from "./head.ts";
 import { SWITCHING_PROTOCOLS } from "./message.ts";
 
-/** 1xx responses per second: enough to report progress. Nothing else limits what waits for a slow client. */
+/** 1xx responses per second: enough to report progress. */
 export const INFORMATIONAL_MAX = 32;
+
+/**
+ * Whether to forward the 1xx head to a client. Heads need no credit, so they would pile up for one that does not read.
+ * Only a 100 is essential, and there is at most one.
+ */
+export function isWorthInforming(client: { readonly queuedBytes: number }): boolean {
+  return head.status === 100 || client.queuedBytes === 0;
+}
 
 /** How the body is framed (RFC 9112 §6.3). `isHead`: the request was a HEAD. */
 export function answerBodyKind(isHead: boolean): number {

@@ -12,7 +12,7 @@ import { isIdempotent, isSafe } from "../http/idempotence.ts";
 import { judgeResponse } from "../http/judge.ts";
 import { type RawHeaders, type ResponseHead, SWITCHING_PROTOCOLS } from "../http/message.ts";
 import { NO_FIELDS } from "../http/syntax.ts";
-import { grpcHeadFields, grpcStatusFields } from "../http2/grpc.ts";
+import { grpcStatusFields } from "../http2/grpc.ts";
 import { RESPONSE_HEAD_IDLE_MS, RESPONSE_HEAD_SLACK_MS } from "../limits.ts";
 import { decodeError } from "../link/failures.ts";
 import type { CarrierWaiter } from "../link/peer-record.ts";
@@ -24,7 +24,6 @@ import {
   FLAG_END,
   FLAG_GIVEN_UP,
   FLAG_TRAILERS,
-  FLAG_UNSIZED,
   INFORM,
   KIND_MASK,
   REPLY,
@@ -45,6 +44,7 @@ import { type FrontRequest, workloadOf } from "./front.ts";
 import { DelayedEnd } from "./injected-faults.ts";
 import { Mirror } from "./mirror.ts";
 import { Outgoing } from "./outgoing.ts";
+import { judgedHead, judgeReply } from "./reply-head.ts";
 import type { Requests } from "./requests.ts";
 import type { DirectAnswer } from "./routing.ts";
 
@@ -463,9 +463,9 @@ export class Request implements StreamEnd, CarrierWaiter {
   #onReply(stream: Stream, word: number, at: number, end: number): void {
     const attempt = this.#attempt;
     if (attempt === undefined || this.#isHeadForwarded) return;
-    const next = this.#isTunnel ? at : judgeResponse(at, end, SCRATCH);
-    const isAmbiguous = (word & FLAG_UNSIZED) !== 0 && head.length >= 0;
-    if (next < 0 || (!this.#isTunnel && (head.isChunked || isAmbiguous))) {
+    const asksUpgrade = this.#front.head.upgrade !== undefined;
+    const next = this.#isTunnel ? at : judgeReply(word, at, end, asksUpgrade);
+    if (next < 0) {
       const what = `${this.#nameOfTarget()} sent an invalid response: ${head.message}`;
       this.#breakOff(new GrapevineError("upstream_invalid", what));
       return;
@@ -499,7 +499,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     this.#record.responseBytes = end - next;
     if (answer.status === SWITCHING_PROTOCOLS) this.#isTunnel = true;
     // A client that asked for another protocol sends nothing before it has this answer.
-    else if (this.#front.head.upgrade !== undefined) stream.sendEnd();
+    else if (asksUpgrade) stream.sendEnd();
     this.#outgoing.release();
     if ((word & FLAG_END) !== 0) this.#onEnd(stream, NO_FIELDS);
     this.#caller.onReply(word, next, end);
@@ -748,10 +748,4 @@ export class Request implements StreamEnd, CarrierWaiter {
   #now(): Millis {
     return this.#home.options.clock.now();
   }
-}
-
-/** What policies look at; fields matter to them in calls of gRPC alone. */
-function judgedHead(): ResponseHead {
-  const headers = head.isGrpc ? grpcHeadFields() : NO_FIELDS;
-  return { status: head.status, reason: "", headers, body: 0 };
 }

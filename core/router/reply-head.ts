@@ -1,0 +1,26 @@
+/** The head of a final response, as it arrives from an agent. Peers are trusted no more than instances. */
+import { SCRATCH } from "../bytes/arena.ts";
+import { bad, head, MORE, REFUSED } from "../http/head.ts";
+import { judgeResponse } from "../http/judge.ts";
+import { type ResponseHead, SWITCHING_PROTOCOLS } from "../http/message.ts";
+import { NO_FIELDS } from "../http/syntax.ts";
+import { grpcHeadFields } from "../http2/grpc.ts";
+import { FLAG_UNSIZED } from "../stream/frames.ts";
+
+/** Copies the head in a REPLY frame to SCRATCH. Returns the offset of the body, or REFUSED. */
+export function judgeReply(word: number, at: number, end: number, asksUpgrade: boolean): number {
+  const next = judgeResponse(at, end, SCRATCH);
+  if (next === REFUSED) return REFUSED;
+  if (next === MORE) return bad("an incomplete head");
+  const { status, isChunked, length } = head;
+  if (isChunked || ((word & FLAG_UNSIZED) !== 0 && length >= 0)) return bad("an ambiguous length");
+  // After a 101, the peer would receive the client's next requests, whichever service they are for.
+  if (status === SWITCHING_PROTOCOLS) return asksUpgrade ? next : bad("an unsolicited 101");
+  return status < 200 ? bad(`${status} as its final status`) : next;
+}
+
+/** What policies see of the head in SCRATCH. Fields matter to them only in gRPC calls. */
+export function judgedHead(): ResponseHead {
+  const headers = head.isGrpc ? grpcHeadFields() : NO_FIELDS;
+  return { status: head.status, reason: "", headers, body: 0 };
+}
