@@ -7,8 +7,9 @@ import type { AttemptRecord, CandidateRecord, DecisionRecord } from "./record.ts
 import type { Recorded } from "./records.ts";
 import type { NodeId, WallMillis } from "./types.ts";
 
-const VALUES = 19;
-const NUMBERS = 15;
+/** The width of a row. */
+export const VALUES = 20;
+export const NUMBERS = 15;
 /** Rows that are allocated together: a quiet agent needs few. */
 const PAGE_ROWS = 500;
 
@@ -16,28 +17,33 @@ interface Page {
   /** A row begins with the id of the request, or with all of a record that is not ordinary. */
   readonly values: unknown[];
   readonly numbers: Float64Array;
+  /** The service that sent each request. */
+  readonly senders: string[];
 }
 
 export class RecordRows {
   readonly #pages: Page[] = [];
 
   set(row: number, recorded: Recorded): void {
-    const { values, numbers } = this.#pageOf(row);
+    const { values, numbers, senders } = this.#pageOf(row);
     const at = (row % PAGE_ROWS) * VALUES;
-    if (!isOrdinary(recorded)) {
+    const { record, from, isNotable } = recorded;
+    // Until its sender is known, a record must stay an object.
+    if (from === "" || isNotable || !isOrdinary(record)) {
       values[at] = recorded;
       return;
     }
-    writeValues(recorded, values, at);
-    writeNumbers(recorded.record, numbers, (row % PAGE_ROWS) * NUMBERS);
+    senders[row % PAGE_ROWS] = from;
+    writeValues(record, values, at);
+    writeNumbers(record, numbers, (row % PAGE_ROWS) * NUMBERS);
   }
 
   get(row: number): Recorded {
-    const { values, numbers } = this.#pageOf(row);
+    const { values, numbers, senders } = this.#pageOf(row);
     const at = (row % PAGE_ROWS) * VALUES;
     if (typeof values[at] !== "string") return values[at] as Recorded;
     const record = readRecord(values, at, numbers, (row % PAGE_ROWS) * NUMBERS);
-    return { record, from: values[at + 1] as string, isNotable: false };
+    return { record, from: senders[row % PAGE_ROWS] as string, isNotable: false };
   }
 
   /** The id of the request, without reading the whole record. */
@@ -51,19 +57,17 @@ export class RecordRows {
     this.#pages[number] ??= {
       values: new Array(PAGE_ROWS * VALUES).fill(null),
       numbers: new Float64Array(PAGE_ROWS * NUMBERS),
+      senders: new Array(PAGE_ROWS).fill(""),
     };
     return this.#pages[number];
   }
 }
 
-/** Whether a row can hold all of it. Until its sender is known, a record must stay an object. */
-function isOrdinary({ record, from, isNotable }: Recorded): boolean {
-  if (from === "" || isNotable || record.kind !== "http" || record.attempts.length !== 1)
-    return false;
+/** Whether a row can hold all of it. */
+export function isOrdinary(record: DecisionRecord): boolean {
+  if (record.kind !== "http" || record.attempts.length !== 1) return false;
   const isUsual =
     record.destination === "mesh" &&
-    record.claimedCaller === null &&
-    record.route === null &&
     record.named === null &&
     record.notRetried === null &&
     record.headMs !== null &&
@@ -87,10 +91,10 @@ function isOrdinaryAttempt(attempt: AttemptRecord): boolean {
   );
 }
 
-function writeValues({ record, from }: Recorded, values: unknown[], at: number): void {
+export function writeValues(record: DecisionRecord, values: unknown[], at: number): void {
   const attempt = record.attempts[0] as AttemptRecord;
   values[at] = record.id;
-  values[at + 1] = from;
+  values[at + 1] = record.claimedCaller;
   values[at + 2] = record.listener;
   values[at + 3] = record.remote;
   values[at + 4] = record.caller;
@@ -108,9 +112,10 @@ function writeValues({ record, from }: Recorded, values: unknown[], at: number):
   values[at + 16] = attempt.agentName;
   values[at + 17] = attempt.reason;
   values[at + 18] = attempt.breaker;
+  values[at + 19] = record.route;
 }
 
-function writeNumbers(record: DecisionRecord, numbers: Float64Array, at: number): void {
+export function writeNumbers(record: DecisionRecord, numbers: Float64Array, at: number): void {
   const attempt = record.attempts[0] as AttemptRecord;
   numbers[at] = record.startedWallMs;
   numbers[at + 1] = record.durationMs;
@@ -129,7 +134,7 @@ function writeNumbers(record: DecisionRecord, numbers: Float64Array, at: number)
   numbers[at + 14] = attempt.status;
 }
 
-function readRecord(
+export function readRecord(
   values: readonly unknown[],
   at: number,
   numbers: Float64Array,
@@ -143,7 +148,7 @@ function readRecord(
     listener: values[at + 2] as string,
     remote: values[at + 3] as string,
     caller: values[at + 4] as string | null,
-    claimedCaller: null,
+    claimedCaller: values[at + 1] as string | null,
     kind: "http",
     method: values[at + 5] as string,
     authority: values[at + 6] as string,
@@ -152,7 +157,7 @@ function readRecord(
     destination: "mesh",
     service: values[at + 9] as string,
     port: number(2),
-    route: null,
+    route: values[at + 19] as DecisionRecord["route"],
     settings: values[at + 10] as string | null,
     named: null,
     key: values[at + 11] as string | null,

@@ -17,7 +17,8 @@ import type { NodeId } from "../../core/types.ts";
 const KEPT_MAX = 8_000;
 const TRACE_AT = 3;
 /** A trace id is four numbers of eight digits. */
-const WORDS = 4;
+export const TRACE_WORDS = 4;
+const NO_TRACE: readonly number[] = [0, 0, 0, 0];
 const DIGITS = 8;
 const RUNNING = -1;
 
@@ -41,7 +42,7 @@ type OnOver = (over: Over) => void;
 export class ServedRequests {
   readonly #clock: Pick<Clock, "now">;
   readonly #onOver: OnOver;
-  readonly #traces = new Int32Array(KEPT_MAX * WORDS);
+  readonly #traces = new Int32Array(KEPT_MAX * TRACE_WORDS);
   readonly #startedMs = new Float64Array(KEPT_MAX);
   readonly #ms = new Float64Array(KEPT_MAX).fill(RUNNING);
   readonly #peers: NodeId[] = [];
@@ -59,8 +60,8 @@ export class ServedRequests {
     const visit = new ServedVisit(this, peer, instance, admitted, this.#clock.now());
     if (kind !== "http" || head.traceparent === 0) return visit;
     const at = head.traceparent + TRACE_AT;
-    const first = (this.#count % KEPT_MAX) * WORDS;
-    for (let word = 0; word < WORDS; word += 1) {
+    const first = (this.#count % KEPT_MAX) * TRACE_WORDS;
+    for (let word = 0; word < TRACE_WORDS; word += 1) {
       this.#traces[first + word] = readHex32(at + word * DIGITS);
     }
     visit.number = this.#addRow(visit);
@@ -75,20 +76,20 @@ export class ServedRequests {
     this.#onOver(visit);
   }
 
-  /** The trace of a request that has just ended; "" without one. */
-  traceOf({ number }: Over): string {
-    return number >= 0 && this.#count - number <= KEPT_MAX ? this.#traceAt(number % KEPT_MAX) : "";
+  /** The trace of a request that has just ended; all 0 without one. */
+  traceOf({ number }: Over): readonly number[] {
+    if (number < 0 || this.#count - number > KEPT_MAX) return NO_TRACE;
+    const first = (number % KEPT_MAX) * TRACE_WORDS;
+    return NO_TRACE.map((_, word) => this.#traces[first + word] as number);
   }
 
-  /** Adds a request that another thread has served. `trace`: "" without one. */
-  add(trace: string, over: Over): void {
+  /** Adds a request that another thread has served, with the result of its `traceOf`. */
+  add(trace: readonly number[], over: Over): void {
     this.#onOver(over);
-    if (trace === "") return;
-    const first = (this.#count % KEPT_MAX) * WORDS;
-    for (let word = 0; word < WORDS; word += 1) {
-      const digits = trace.slice(word * DIGITS, (word + 1) * DIGITS);
-      this.#traces[first + word] = Number.parseInt(digits, 16);
-    }
+    if (trace.every((word) => word === 0)) return;
+    const first = (this.#count % KEPT_MAX) * TRACE_WORDS;
+    for (let word = 0; word < TRACE_WORDS; word += 1)
+      this.#traces[first + word] = trace[word] as number;
     this.#addRow(over);
   }
 
@@ -119,8 +120,8 @@ export class ServedRequests {
 
   #traceAt(row: number): string {
     let to = SCRATCH;
-    for (let word = 0; word < WORDS; word += 1) {
-      to = writeHex32(this.#traces[row * WORDS + word] as number, to);
+    for (let word = 0; word < TRACE_WORDS; word += 1) {
+      to = writeHex32(this.#traces[row * TRACE_WORDS + word] as number, to);
     }
     return readText(SCRATCH, to);
   }

@@ -79,12 +79,9 @@ export class DataThread {
     this.#view = emptyView(setup.self);
     this.#outbox = new Outbox(post, clock);
     this.#calls = new ForwardedCalls(post, (peer) => this.#node.links.certificateOf(peer));
-    const served: ServedRequests = new ServedRequests(clock, (over) => {
-      const { peer, instance, startedMs, ms } = over;
-      const { service, id } = instance;
-      const trace = served.traceOf(over);
-      this.#outbox.addServed({ peer, service, instance: id, trace, startedMs, ms });
-    });
+    const served: ServedRequests = new ServedRequests(clock, (over) =>
+      this.#outbox.addServed(over, served.traceOf(over)),
+    );
     const instances = {
       registrations: this.#instances,
       maintenance: this.#instances,
@@ -255,11 +252,7 @@ export class DataThread {
       listener: {
         onRecord: (record) => this.#outbox.addRecord(record),
         onLinkEvent: (event) => this.#report({ kind: "link", event }),
-        onAccess: ({ what, ...report }) => {
-          // Only refusals are described in the log.
-          const words = report.verdict.isAdmitted ? "" : what();
-          this.#outbox.addAccess({ ...report, what: words });
-        },
+        onAccess: (report) => this.#outbox.addAccess(report),
         onCaller: (service, caller) => this.#report({ kind: "caller", service, caller }),
         onForeignClaim: (peer, workload) => this.#report({ kind: "claim", peer, workload }),
         onBreaker: (instance, state) => this.#report({ kind: "breaker", instance, state }),

@@ -4,12 +4,10 @@
  */
 import type { LocalInstance } from "../../core/ends/gate.ts";
 import type { LinkEvent } from "../../core/link/links.ts";
-import type { DecisionRecord } from "../../core/record.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { RequestsSnapshot } from "../../core/router/requests.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { InstanceView } from "../../core/view.ts";
-import type { AccessReport } from "../../policies/access/access-control.ts";
 import type { AdmissionSnapshot } from "../../policies/admission.ts";
 import type { LimitCount } from "../../policies/limits/rate-limits.ts";
 import type { ListenerEvent } from "../../transport/http/listener.ts";
@@ -18,6 +16,7 @@ import type { DataLoop } from "../../transport/loop/data-loop.ts";
 import type { AgentConfig } from "../config/config.ts";
 import type { ServicePort } from "../daemon/service-listener.ts";
 import type { RegisteredPort } from "../registrations/registration.ts";
+import type { PackedRows } from "./packed-rows.ts";
 import type { PolicyChange } from "./policy-changes.ts";
 import type { SharedMemory } from "./shared-memory.ts";
 import type { ViewChange } from "./view-changes.ts";
@@ -116,19 +115,6 @@ export interface ThreadState {
   readonly isInboundIdle: boolean;
 }
 
-/** A request that was served by an instance of this host. */
-export interface ServedData {
-  readonly peer: NodeId;
-  readonly service: ServiceKey;
-  readonly instance: string;
-  /** "" without one. */
-  readonly trace: string;
-  readonly startedMs: number;
-  readonly ms: number;
-}
-
-export type AccessData = Omit<AccessReport, "what"> & { readonly what: string };
-
 export type DataEvent =
   | { readonly kind: "link"; readonly event: LinkEvent }
   | { readonly kind: "claim"; readonly peer: NodeId; readonly workload: string }
@@ -147,9 +133,9 @@ export type ToMain =
   | { readonly kind: "failed"; readonly code: string; readonly message: string }
   | {
       readonly kind: "requests";
-      readonly records: readonly DecisionRecord[];
-      readonly served: readonly ServedData[];
-      readonly access: readonly AccessData[];
+      readonly records: PackedRows;
+      readonly served: PackedRows;
+      readonly access: PackedRows;
     }
   | { readonly kind: "event"; readonly event: DataEvent }
   | { readonly kind: "state"; readonly state: ThreadState }

@@ -1,8 +1,19 @@
 /** Collects what a data thread reports of its requests, and sends it to the main thread in batches. */
 import type { DecisionRecord } from "../../core/record.ts";
+import {
+  isOrdinary,
+  NUMBERS,
+  readRecord,
+  VALUES,
+  writeNumbers,
+  writeValues,
+} from "../../core/record-rows.ts";
 import type { Clock } from "../../core/seams.ts";
-import type { Millis } from "../../core/types.ts";
-import type { AccessData, ServedData, ToMain } from "./messages.ts";
+import type { Millis, NodeId, ServiceKey } from "../../core/types.ts";
+import type { AccessReport } from "../../policies/access/access-control.ts";
+import { type Over, TRACE_WORDS } from "../observe/served-requests.ts";
+import type { ToMain } from "./messages.ts";
+import { ROWS_MAX, RowPacker, unpackRows } from "./packed-rows.ts";
 
 /**
  * Waking the main thread costs more than a record, so it is not done more often than this. A record after a
@@ -10,14 +21,32 @@ import type { AccessData, ServedData, ToMain } from "./messages.ts";
  */
 const PAUSE_MS = 100;
 const SOON_MS = 2;
-const RECORDS_MAX = 200;
+
+/** Receives the contents of a batch in the main thread. */
+export interface Inbox {
+  onRecord(record: DecisionRecord): void;
+  onServed(served: ServedData): void;
+  onAccess(report: AccessReport): void;
+}
+
+/** A request that was served by an instance of this host. */
+export interface ServedData {
+  readonly peer: NodeId;
+  readonly service: ServiceKey;
+  readonly instance: string;
+  readonly startedMs: number;
+  readonly ms: number;
+  /** All 0 without one. */
+  readonly trace: readonly number[];
+}
 
 export class Outbox {
   readonly #post: (message: ToMain) => void;
   readonly #clock: Clock;
-  #records: DecisionRecord[] = [];
-  #served: ServedData[] = [];
-  #access: AccessData[] = [];
+  /** A row begins with the id of the request, or with all of a record that is not ordinary. */
+  readonly #records = new RowPacker(VALUES, NUMBERS);
+  readonly #served = new RowPacker(3, 2 + TRACE_WORDS);
+  readonly #access = new RowPacker(5, 0);
   #isWaiting = false;
   #sentAt = Number.NEGATIVE_INFINITY;
 
@@ -27,29 +56,52 @@ export class Outbox {
   }
 
   addRecord(record: DecisionRecord): void {
-    this.#records.push(record);
-    if (this.#records.length < RECORDS_MAX) this.#flushSoon();
-    else this.flush();
+    const { values, numbers, numbersAt } = this.#records;
+    if (isOrdinary(record)) {
+      writeValues(record, values, 0);
+      writeNumbers(record, numbers, numbersAt);
+    } else values[0] = record;
+    this.#add(this.#records);
   }
 
-  addServed(served: ServedData): void {
-    this.#served.push(served);
-    this.#flushSoon();
+  addServed({ peer, instance, startedMs, ms }: Over, trace: readonly number[]): void {
+    const { values, numbers, numbersAt } = this.#served;
+    values[0] = peer;
+    values[1] = instance.service;
+    values[2] = instance.id;
+    numbers[numbersAt] = startedMs;
+    numbers[numbersAt + 1] = ms;
+    for (let word = 0; word < TRACE_WORDS; word += 1)
+      numbers[numbersAt + 2 + word] = trace[word] as number;
+    this.#add(this.#served);
   }
 
-  addAccess(access: AccessData): void {
-    this.#access.push(access);
-    this.#flushSoon();
+  addAccess({ service, caller, verdict, isDryRun, what }: AccessReport): void {
+    const { values } = this.#access;
+    values[0] = service;
+    values[1] = caller;
+    values[2] = verdict;
+    values[3] = isDryRun;
+    // Only refusals are described in the log.
+    values[4] = verdict.isAdmitted ? "" : what();
+    this.#add(this.#access);
   }
 
   flush(): void {
-    const [records, served, access] = [this.#records, this.#served, this.#access];
-    if (records.length + served.length + access.length === 0) return;
-    this.#records = [];
-    this.#served = [];
-    this.#access = [];
+    if (this.#records.count + this.#served.count + this.#access.count === 0) return;
     this.#sentAt = this.#clock.now();
-    this.#post({ kind: "requests", records, served, access });
+    this.#post({
+      kind: "requests",
+      records: this.#records.take(),
+      served: this.#served.take(),
+      access: this.#access.take(),
+    });
+  }
+
+  #add(rows: RowPacker): void {
+    rows.add();
+    if (rows.count < ROWS_MAX) this.#flushSoon();
+    else this.flush();
   }
 
   #flushSoon(): void {
@@ -61,4 +113,37 @@ export class Outbox {
       this.flush();
     });
   }
+}
+
+export function deliver(
+  { records, served, access }: Extract<ToMain, { kind: "requests" }>,
+  inbox: Inbox,
+): void {
+  unpackRows(records, (values, at) => {
+    const isRow = typeof values[0] === "string";
+    inbox.onRecord(
+      isRow ? readRecord(values, 0, records.numbers, at) : (values[0] as DecisionRecord),
+    );
+  });
+  unpackRows(access, (values) => {
+    const what = values[4] as string;
+    inbox.onAccess({
+      service: values[0] as ServiceKey,
+      caller: values[1] as string,
+      verdict: values[2] as AccessReport["verdict"],
+      isDryRun: values[3] as boolean,
+      what: () => what,
+    });
+  });
+  unpackRows(served, (values, at) => {
+    const number = (column: number) => served.numbers[at + column] as number;
+    inbox.onServed({
+      peer: values[0] as NodeId,
+      service: values[1] as ServiceKey,
+      instance: values[2] as string,
+      startedMs: number(0),
+      ms: number(1),
+      trace: [number(2), number(3), number(4), number(5)],
+    });
+  });
 }

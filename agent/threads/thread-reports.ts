@@ -4,9 +4,11 @@
  */
 import type { LocalInstance } from "../../core/ends/gate.ts";
 import { encodeError } from "../../core/link/failures.ts";
+import type { DecisionRecord } from "../../core/record.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { InstanceView } from "../../core/view.ts";
+import type { AccessReport } from "../../policies/access/access-control.ts";
 import type { MeshNode } from "../assemble.ts";
 import { logLinks } from "../daemon/planes.ts";
 import type { NodeListener } from "../node/contract.ts";
@@ -14,6 +16,7 @@ import type { ServedRequests } from "../observe/served-requests.ts";
 import type { Log } from "../telemetry/log.ts";
 import { BreakerChanges } from "./breaker-changes.ts";
 import type { DataEvent, ToMain } from "./messages.ts";
+import { deliver, type Inbox, type ServedData } from "./outbox.ts";
 import type { ThreadWorker } from "./thread-worker.ts";
 
 export interface ReportSources {
@@ -25,7 +28,7 @@ export interface ReportSources {
   readonly findInstance: (service: ServiceKey, id: string) => LocalInstance | undefined;
 }
 
-export class ThreadReports {
+export class ThreadReports implements Inbox {
   readonly #sources: ReportSources;
   readonly #certificates = new Map<NodeId, Uint8Array>();
   readonly #breakers: BreakerChanges;
@@ -55,18 +58,23 @@ export class ThreadReports {
   }
 
   onMessage(message: ToMain, worker: ThreadWorker): void {
-    const { listener, served, findInstance } = this.#sources;
-    if (message.kind === "requests") {
-      for (const record of message.records) listener.onRecord(record);
-      for (const { what, ...report } of message.access) {
-        listener.onAccess?.({ ...report, what: () => what });
-      }
-      for (const { service, instance: id, trace, ...over } of message.served) {
-        const instance = findInstance(service, id);
-        if (instance !== undefined) served.add(trace, { ...over, instance, number: -1 });
-      }
-    } else if (message.kind === "call") this.#onCall(message, worker);
+    if (message.kind === "requests") deliver(message, this);
+    else if (message.kind === "call") this.#onCall(message, worker);
     else if (message.kind === "event") this.#onEvent(message.event, worker.thread);
+  }
+
+  onRecord(record: DecisionRecord): void {
+    this.#sources.listener.onRecord(record);
+  }
+
+  onAccess(report: AccessReport): void {
+    this.#sources.listener.onAccess?.(report);
+  }
+
+  onServed({ peer, service, instance: id, startedMs, ms, trace }: ServedData): void {
+    const { served, findInstance } = this.#sources;
+    const instance = findInstance(service, id);
+    if (instance !== undefined) served.add(trace, { peer, instance, startedMs, ms, number: -1 });
   }
 
   #onCall(message: Extract<ToMain, { kind: "call" }>, worker: ThreadWorker): void {

@@ -60,6 +60,7 @@ describe("Records", () => {
       key: perhaps(text),
       settings: perhaps(text),
       claimedCaller: rare(null, "shop/web"),
+      route: rare<object | null>(null, { rule: "HTTPRoute shop/web" }),
       named: rare(null, "one"),
       notRetried: rare(null, "no budget"),
       outcome: rare("answered", "canceled"),
