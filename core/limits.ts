@@ -47,6 +47,8 @@ export const REQUEST_LINE_BYTES_MAX = 32 * 1024;
 export const CHUNK_EXTENSION_BYTES_MAX = 16 * 1024;
 /** Pipelined requests buffered until the previous one is answered. */
 export const PIPELINED_BYTES_MAX = 64 * 1024;
+/** Responses that wait for a client before its next requests do. Windows bound only each one's body. */
+export const UNREAD_RESPONSE_BYTES_MAX = 1024 * 1024;
 /** The rest of a request body that is discarded after the response, to keep the connection. */
 export const UNREAD_BODY_BYTES_MAX = 256 * 1024;
 /** Requests that one agent routes concurrently; each holds a body prefix and a record. */

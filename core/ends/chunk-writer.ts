@@ -1,12 +1,6 @@
 /** Sends a body that code in this process produces, as far as its stream has room. */
-import {
-  copyRange,
-  memory,
-  SCRATCH,
-  SCRATCH_BYTES,
-  writeBytes,
-  writeText,
-} from "../bytes/arena.ts";
+import { copyRange, memory, SCRATCH, writeBytes, writeText } from "../bytes/arena.ts";
+import { ByteQueue } from "../bytes/byte-queue.ts";
 import { BODY_TUNNEL, BodyReader } from "../http/body.ts";
 import type { RawHeaders } from "../http/message.ts";
 import { DATA, FLAG_END, FLAG_TRAILERS } from "../stream/frames.ts";
@@ -16,7 +10,7 @@ export class ChunkWriter {
   readonly #stream: Stream;
   readonly #body = new BodyReader();
   /** Chunks that wait for room. */
-  #waiting: Uint8Array[] = [];
+  readonly #waiting = new ByteQueue();
   /** Trailer fields as lines, possibly empty, if the end of the body has to wait. */
   #trailers: Uint8Array | undefined;
 
@@ -27,14 +21,15 @@ export class ChunkWriter {
 
   /** Always accepts the chunk. Returns false if the caller should wait for `flush`. */
   write(chunk: Uint8Array): boolean {
-    if (chunk.length > 0) this.#waiting.push(chunk);
+    this.#waiting.adopt(chunk);
     return this.flush();
   }
 
   /** Like `write`, for bytes in the arena. Only those that have to wait are copied out of it. */
   writeRange(at: number, end: number): boolean {
     const next = this.#waiting.length === 0 ? this.#stream.sendBody(this.#body, at, end) : at;
-    return next < end ? this.write(memory.slice(next, end)) : this.#waiting.length === 0;
+    if (next < end && !this.#stream.isClosed) this.#waiting.add(next, end);
+    return this.#waiting.length === 0;
   }
 
   end(trailers: RawHeaders): void {
@@ -53,14 +48,12 @@ export class ChunkWriter {
   /** Sends waiting chunks. Returns true if none are left. */
   flush(): boolean {
     const stream = this.#stream;
-    if (stream.isClosed) this.#waiting = [];
-    for (let chunk = this.#waiting[0]; chunk !== undefined; chunk = this.#waiting[0]) {
-      const length = Math.min(chunk.length, SCRATCH_BYTES);
-      memory.set(chunk.subarray(0, length), SCRATCH);
-      const sent = stream.sendBody(this.#body, SCRATCH, SCRATCH + length) - SCRATCH;
-      if (sent === chunk.length) this.#waiting.shift();
-      else this.#waiting[0] = chunk.subarray(sent);
-      if (sent < length) return false;
+    if (stream.isClosed) this.#waiting.clear();
+    while (this.#waiting.length > 0) {
+      const end = this.#waiting.peek();
+      const next = stream.sendBody(this.#body, SCRATCH, end);
+      this.#waiting.drop(next - SCRATCH);
+      if (next < end) return false;
     }
     if (this.#trailers !== undefined) this.#end(SCRATCH, writeBytes(this.#trailers, SCRATCH));
     return true;

@@ -21,7 +21,11 @@ import { type JudgedRequest, readJudgedRequest } from "../http/judged-request.ts
 import { SWITCHING_PROTOCOLS } from "../http/message.ts";
 import { NO_FIELDS } from "../http/syntax.ts";
 import { PREFACE } from "../http2/frames.ts";
-import { PIPELINED_BYTES_MAX, UNREAD_BODY_BYTES_MAX } from "../limits.ts";
+import {
+  PIPELINED_BYTES_MAX,
+  UNREAD_BODY_BYTES_MAX,
+  UNREAD_RESPONSE_BYTES_MAX,
+} from "../limits.ts";
 import type { Caller } from "../router/caller.ts";
 import type { Destination, GatewayEntry, ProxyUser } from "../router/front.ts";
 import type { Request } from "../router/request.ts";
@@ -81,11 +85,13 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
   /** The client has sent an invalid request, so the connection cannot be kept. */
   #isFaulty = false;
   #isReading = false;
+  /** Input waits until the client has read its responses. */
+  #isBackedUp = false;
   /** Part of a request head has arrived. */
   #isInHead = false;
   #unreadBytes = 0;
   #deadline = Number.POSITIVE_INFINITY;
-  /** Bytes have been sent since the deadline was set. */
+  /** Bytes have been transferred since the deadline was set. */
   #hasMoved = false;
   #lingersSince = 0;
 
@@ -158,6 +164,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
     } while (next > at && next < end && !this.#conn.isClosed);
     this.#isReading = false;
     if (this.#conn.isClosed) return end;
+    if (this.#isBackedUp) return next;
     const isAnswering = this.#phase === "asking" || this.#phase === "connecting";
     if (isAnswering && end - next > PIPELINED_BYTES_MAX) this.#conn.pause();
     if (this.#hasClientEnd) this.#onEndAfter(end - next);
@@ -171,6 +178,8 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
   }
 
   onDrain(): void {
+    if (this.#isBackedUp) this.#conn.resume();
+    this.#isBackedUp = false;
     this.#http2?.onDrain();
     this.#request?.take(0, true);
   }
@@ -235,7 +244,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
   #read(at: number, end: number): number {
     switch (this.#phase) {
       case "ready":
-        return this.#readHead(at, end);
+        return this.#backsUp() ? at : this.#readHead(at, end);
       case "asking":
         return this.#body.isDone ? at : this.#readBody(at, end);
       case "read on":
@@ -243,7 +252,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
       case "tunnel":
         return this.#tunnel?.onData(at, end) ?? end;
       case "http2":
-        return this.#http2?.onData(at, end) ?? end;
+        return this.#backsUp() ? at : (this.#http2?.onData(at, end) ?? end);
       case "sniffing":
         return this.#sniff(at, end);
       case "connecting":
@@ -252,8 +261,15 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
         return this.#dropBody(at, end);
       default:
         // Many clients read only once they have sent everything, and a reset would discard the response.
+        this.#hasMoved = true;
         return end;
     }
+  }
+
+  #backsUp(): boolean {
+    this.#isBackedUp = this.#conn.queuedBytes > UNREAD_RESPONSE_BYTES_MAX;
+    if (this.#isBackedUp) this.#conn.pause();
+    return this.#isBackedUp;
   }
 
   #readHead(at: number, end: number): number {
@@ -524,6 +540,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
     if (this.#phase === "lingering" || this.#phase === "closed") return;
     this.#cancel();
     this.#phase = "lingering";
+    this.#isBackedUp = false;
     this.#unreadBytes = 0;
     this.#conn.end();
     this.#conn.resume();

@@ -57,6 +57,8 @@ export class Http2Client implements ConnectionOwner {
 
   onData(at: number, end: number): number {
     const next = this.#connection.read(at, end);
+    // The socket may have been resumed for another reason.
+    if (this.#connection.isPaused) this.#conn.pause();
     this.#closeIfDone();
     return next;
   }
@@ -110,7 +112,7 @@ export class Http2Client implements ConnectionOwner {
     this.#isLeft = true;
   }
 
-  onResetsExceeded(pauseMs: number): void {
+  onPause(pauseMs: number): void {
     const { clock } = this.#home.requests.options;
     this.#conn.pause();
     this.#pause = clock.at((clock.now() + pauseMs) as Millis, () => {

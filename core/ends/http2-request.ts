@@ -12,6 +12,7 @@ import {
   writeLiteral,
   writeText,
 } from "../bytes/arena.ts";
+import { ByteQueue } from "../bytes/byte-queue.ts";
 import { GrapevineError } from "../errors.ts";
 import { isWorthInforming } from "../http/answer-framing.ts";
 import { BODY_NONE, BODY_TUNNEL, BodyReader } from "../http/body.ts";
@@ -59,7 +60,7 @@ export interface Http2Home {
 
 /** Body chunks that wait to be sent, and what follows them. */
 interface Waiting {
-  readonly chunks: Uint8Array[];
+  readonly chunks: ByteQueue;
   /** Trailer fields, possibly empty; undefined until the body has ended. */
   end: Uint8Array | undefined;
 }
@@ -76,8 +77,8 @@ export class Http2Request implements Caller, StreamHandler {
   #hasHead = false;
   /** Body bytes that must follow, according to Content-Length; undefined without one. */
   #leftBytes: number | undefined;
-  readonly #unsent: Waiting = { chunks: [], end: undefined };
-  readonly #unanswered: Waiting = { chunks: [], end: undefined };
+  readonly #unsent: Waiting = { chunks: new ByteQueue(), end: undefined };
+  readonly #unanswered: Waiting = { chunks: new ByteQueue(), end: undefined };
 
   constructor(home: Http2Home, stream: Http2Stream) {
     this.#home = home;
@@ -152,23 +153,18 @@ export class Http2Request implements Caller, StreamHandler {
       return;
     }
     const next = this.#unsent.chunks.length === 0 ? this.#take(at, end) : at;
-    if (next < end) this.#unsent.chunks.push(memory.slice(next, end));
-    if (isLast) this.#unsent.end = NO_BYTES;
+    if (next < end) this.#unsent.chunks.add(next, end);
+    if (!isLast) return;
+    this.#unsent.end = NO_BYTES;
     this.#sendOn();
   }
 
   /** Sends one chunk, so that the streams of the connection take turns. */
   onWindow(): void {
     const { chunks } = this.#unanswered;
-    const [chunk] = chunks;
-    if (chunk !== undefined) {
-      memory.set(chunk, SCRATCH);
-      const next = this.#write(SCRATCH, SCRATCH + chunk.length, chunks.length === 1);
-      if (next < SCRATCH + chunk.length) {
-        chunks[0] = chunk.subarray(next - SCRATCH);
-        return;
-      }
-      chunks.shift();
+    if (chunks.length > 0) {
+      const end = chunks.peek();
+      chunks.drop(this.#write(SCRATCH, end, chunks.length === end - SCRATCH) - SCRATCH);
       this.#stream.isWaiting = chunks.length > 0;
       if (this.#stream.isWaiting) return;
     }
@@ -224,7 +220,7 @@ export class Http2Request implements Caller, StreamHandler {
     if ((word & FLAG_END) !== 0) this.#unanswered.end = NO_BYTES;
     if (end > at) {
       const next = chunks.length === 0 ? this.#write(at, end, true) : at;
-      if (next < end) chunks.push(memory.slice(next, end));
+      if (next < end) chunks.add(next, end);
       const isThrough = next === end && this.#home.conn.queuedBytes === 0;
       this.#request?.take(end - at, isThrough);
       // Credit is returned once the kernel has accepted everything.
@@ -302,14 +298,11 @@ export class Http2Request implements Caller, StreamHandler {
   /** Forwards as much of the body as the request accepts. */
   #sendOn(): void {
     const { chunks, end } = this.#unsent;
-    for (let chunk = chunks[0]; chunk !== undefined; chunk = chunks[0]) {
-      memory.set(chunk, SCRATCH);
-      const taken = this.#take(SCRATCH, SCRATCH + chunk.length) - SCRATCH;
-      if (taken < chunk.length) {
-        chunks[0] = chunk.subarray(taken);
-        return;
-      }
-      chunks.shift();
+    while (chunks.length > 0) {
+      const stop = chunks.peek();
+      const next = this.#take(SCRATCH, stop);
+      chunks.drop(next - SCRATCH);
+      if (next < stop) return;
     }
     if (end === undefined || this.#request === undefined) return;
     this.#unsent.end = undefined;
@@ -330,7 +323,7 @@ export class Http2Request implements Caller, StreamHandler {
     this.#request = undefined;
     context.onClientFault(conn.remote, "bad_request", message);
     request?.cancel(new GrapevineError("bad_request", message));
-    this.#home.connection.reset(this.#stream, CODE.protocol);
+    this.#home.connection.reject(this.#stream, CODE.protocol);
   }
 
   /** Writes body bytes. The last of them end the stream unless trailers follow. */
@@ -389,7 +382,7 @@ export class Http2Request implements Caller, StreamHandler {
       this.#over();
       return;
     }
-    this.#unanswered.chunks.push(memory.slice(TEXT + body, end));
+    this.#unanswered.chunks.add(TEXT + body, end);
     this.#unanswered.end = NO_BYTES;
     this.onWindow();
   }

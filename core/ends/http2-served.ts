@@ -11,6 +11,7 @@ import {
   writeLiteral,
   writeText,
 } from "../bytes/arena.ts";
+import { ByteQueue } from "../bytes/byte-queue.ts";
 import { type Executed, GrapevineError, type RequestErrorCode } from "../errors.ts";
 import { removeFields, section } from "../http/field-lines.ts";
 import { head, REFUSED } from "../http/head.ts";
@@ -53,7 +54,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
   /** Its place among the requests on its connection. */
   entry: ListEntry<Http2Served> | undefined;
   /** Parts of the request body that wait for the instance's window. */
-  #unsent: Uint8Array[] = [];
+  readonly #unsent = new ByteQueue();
   /** Set once the request has ended: trailer fields, possibly empty. */
   #end: Uint8Array | undefined;
   /** Response bytes that were received but not yet returned to the instance's window. */
@@ -157,16 +158,12 @@ export class Http2Served implements StreamEnd, StreamHandler {
     const connection = this.#connection;
     this.movedAt = this.#clock.now();
     if (connection === undefined) return;
-    for (let chunk = this.#unsent[0]; chunk !== undefined; chunk = this.#unsent[0]) {
-      memory.set(chunk, SCRATCH);
-      const isLast = this.#unsent.length === 1 && this.#end?.length === 0;
-      const stop = SCRATCH + chunk.length;
+    while (this.#unsent.length > 0) {
+      const stop = this.#unsent.peek();
+      const isLast = this.#unsent.length === stop - SCRATCH && this.#end?.length === 0;
       const next = connection.writeData(this.#http2, SCRATCH, stop, isLast);
-      if (next < stop) {
-        this.#unsent[0] = chunk.subarray(next - SCRATCH);
-        return;
-      }
-      this.#unsent.shift();
+      this.#unsent.drop(next - SCRATCH);
+      if (next < stop) return;
     }
     this.#stream.take(0, true);
     const end = this.#end;
@@ -223,7 +220,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
     if (this.#isOver) {
       // The end of its response may still wait for room.
       this.#connection = undefined;
-      this.#unsent = [];
+      this.#unsent.clear();
       this.#hasReadEnough = true;
       this.entry?.remove();
       this.#endRequest();
@@ -273,7 +270,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
     if (isLast) this.#end = NO_BYTES;
     const connection = this.#unsent.length === 0 ? this.#connection : undefined;
     const next = connection?.writeData(this.#http2, at, end, isLast) ?? at;
-    if (next < end) this.#unsent.push(memory.slice(next, end));
+    if (next < end) this.#unsent.add(next, end);
     this.#stream.take(end - at, next === end);
     this.#leave();
   }

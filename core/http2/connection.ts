@@ -38,8 +38,8 @@ export interface ConnectionOwner {
   onGoAway(): void;
   /** The server has announced how many streams it accepts. */
   onSettings?(): void;
-  /** The client has reset too many requests. `read` continues after `resume`. */
-  onResetsExceeded?(pauseMs: number): void;
+  /** The client has had its turn, or has reset too many requests. `read` continues after `resume`. */
+  onPause?(pauseMs: number): void;
   /** The peer has violated or abused the protocol, and was sent a GOAWAY with the reason. */
   onFault(message: string): void;
 }
@@ -60,6 +60,14 @@ const QUEUED_BYTES_MAX = 256 * 1024;
  * 1,000. The requests of many callers share a connection, so some would fail because others were canceled.
  */
 const OWN_RESETS_MAX = 500;
+
+/**
+ * The work that a client may cause before others get their turn. A frame counts as 1; those that are short but costly
+ * count as more.
+ */
+const TURN_WORK = 512;
+const HEAD_BYTES_PER_WORK = 128;
+const STREAMS_PER_WORK = 4;
 
 const UNUSED: StreamHandler = {
   onHeaders() {},
@@ -111,7 +119,9 @@ export class Http2Connection {
   #isOverstrained = false;
   /** Streams wait for the socket. */
   #isCongested = false;
-  #isPaused = false;
+  /** Undefined while input is read; 0 until the next turn. */
+  #pauseMs: number | undefined;
+  #work = 0;
   /** When the last pause has ended. */
   #resumedAt = Number.NEGATIVE_INFINITY;
 
@@ -199,6 +209,7 @@ export class Http2Connection {
       const length = Math.max(0, Math.min(end - at, room));
       const isEnd = isLast && at + length === end;
       this.#writer.data(stream.id, at, length, isEnd);
+      this.#budget.onDataSent();
       at += length;
       stream.window -= length;
       this.#window -= length;
@@ -214,6 +225,12 @@ export class Http2Connection {
     this.#ownResets += 1;
     this.#ended.addReset(stream.id);
     this.#writer.reset(stream.id, code);
+  }
+
+  /** Like `reset`, for a fault of the peer. Otherwise a client could evade its limit by provoking resets. */
+  reject(stream: Http2Stream, code: number): void {
+    this.reset(stream, code);
+    if (this.#options.isServer) this.#pauseFor(this.#budget.takeReset(this.#options.now()));
   }
 
   /** Returns bytes that were forwarded to the peer's window. */
@@ -269,6 +286,7 @@ export class Http2Connection {
   /** Waiting streams that can send now. The one that has waited longest is first. */
   #ready(): Http2Stream[] {
     const ready: Http2Stream[] = [];
+    this.#work += Math.floor(this.#streams.size / STREAMS_PER_WORK);
     this.#streams.each((stream) => {
       if (this.#canSend(stream)) ready.push(stream);
     });
@@ -299,7 +317,13 @@ export class Http2Connection {
       at += PREFACE.length;
     }
     if (this.#options.isServer) this.#withdrawn = streamsReset(at, end);
-    while (!this.#isOver && !this.#isPaused && end - at >= FRAME_HEADER_BYTES) {
+    this.#work = 0;
+    while (!this.#isOver && !this.isPaused && end - at >= FRAME_HEADER_BYTES) {
+      this.#work += 1;
+      if (this.#work > TURN_WORK && this.#options.isServer) {
+        this.#pause(0);
+        break;
+      }
       const length = readU32(at) >>> 8;
       const next = at + FRAME_HEADER_BYTES + length;
       if (length > FRAME_BYTES_MAX)
@@ -311,10 +335,14 @@ export class Http2Connection {
     return this.#isOver ? end : at;
   }
 
-  /** Continues after `onResetsExceeded`. */
+  get isPaused(): boolean {
+    return this.#pauseMs !== undefined;
+  }
+
+  /** Continues after `onPause`. */
   resume(): void {
-    this.#isPaused = false;
-    this.#resumedAt = this.#options.now();
+    if (this.#pauseMs !== 0) this.#resumedAt = this.#options.now();
+    this.#pauseMs = undefined;
   }
 
   #readFrame(header: number, at: number, end: number): void {
@@ -340,7 +368,7 @@ export class Http2Connection {
         this.#readHeaders(id, type, flags, at, end);
         return;
       case FRAME.priority:
-        if (readU31(at) === id) this.#writer.reset(id, CODE.protocol);
+        if (readU31(at) === id) this.#turnDown(id, CODE.protocol);
         return;
       case FRAME.reset:
         this.#readReset(id, readU32(at));
@@ -351,7 +379,7 @@ export class Http2Connection {
       case FRAME.ping:
         if ((flags & ACK) !== 0) {
           if (this.#isDraining) this.leave();
-        } else if (!this.#isNuisance()) this.#writer.pong(at);
+        } else if (this.#budget.takeEarnedPing() || !this.#isNuisance()) this.#writer.pong(at);
         return;
       case FRAME.goAway:
         this.#readGoAway(readU31(at));
@@ -377,11 +405,22 @@ export class Http2Connection {
     this.#pauseFor(isDelayed ? this.#budget.takeDelayed(now) : this.#budget.takeReset(now));
   }
 
-  /** Reads nothing for a while. */
+  /** Reads nothing for a while, if a budget demands it. */
   #pauseFor(pauseMs: number): void {
-    if (pauseMs === 0) return;
-    this.#isPaused = true;
-    this.#owner.onResetsExceeded?.(pauseMs);
+    if (pauseMs > 0) this.#pause(pauseMs);
+  }
+
+  #pause(pauseMs: number): void {
+    if (this.isPaused) return;
+    this.#pauseMs = pauseMs;
+    this.#owner.onPause?.(pauseMs);
+  }
+
+  /** Answers a frame with a reset, without a request being affected. */
+  #turnDown(id: number, code: number): void {
+    this.#writer.reset(id, code);
+    if (this.#options.isServer) this.#pauseFor(this.#budget.takeDelayed(this.#options.now()));
+    else this.#isNuisance();
   }
 
   #readData(id: number, flags: number, at: number, end: number): void {
@@ -401,7 +440,7 @@ export class Http2Connection {
     const stream = this.#streams.get(id);
     if (stream === undefined) {
       if (this.#isIdle(id)) this.#fail(CODE.protocol, "DATA for a stream that was never opened");
-      else if (!this.#ended.isReset(id)) this.#writer.reset(id, CODE.streamClosed);
+      else if (!this.#ended.isReset(id)) this.#turnDown(id, CODE.streamClosed);
       return;
     }
     stream.ownWindow -= length;
@@ -451,6 +490,7 @@ export class Http2Connection {
   /** Reads the whole block even if its message is refused, because it changes the header table. */
   #readBlock(id: number, flags: number, at: number, end: number): void {
     const rule = this.#blocks.read(at, end);
+    this.#work += Math.floor(this.#blocks.decodedBytes / HEAD_BYTES_PER_WORK);
     if (rule !== undefined) {
       this.#fail(CODE.compression, rule);
       return;
@@ -483,7 +523,7 @@ export class Http2Connection {
     }
     if (this.#hasLeft || this.#streams.size >= STREAMS_MAX) {
       this.#ended.addReset(id);
-      this.#writer.reset(id, CODE.refusedStream);
+      this.#turnDown(id, CODE.refusedStream);
       return;
     }
     const stream = this.#add(id, UNUSED);
@@ -494,11 +534,16 @@ export class Http2Connection {
   }
 
   #readSettings(at: number, end: number): void {
+    const formerWindow = this.#streamWindow;
     for (; at < end && !this.#isOver; at += 6) {
+      this.#work += 1;
       const setting = ((memory[at] as number) << 8) | (memory[at + 1] as number);
       this.#applySetting(setting, readU32(at + 2));
     }
     if (this.#isOver || this.#isNuisance()) return;
+    this.#streams.each((stream) => {
+      stream.window += this.#streamWindow - formerWindow;
+    });
     this.#writer.acknowledgeSettings();
     const isFirst = !this.#isSettled;
     this.#isSettled = true;
@@ -519,14 +564,9 @@ export class Http2Connection {
           this.#fail(CODE.protocol, "a MAX_FRAME_SIZE that is out of range");
         }
         return;
-      case SETTING.windowBytes: {
+      case SETTING.windowBytes:
         if (value > WINDOW_BYTES_MAX) this.#fail(CODE.flowControl, "a window that is too large");
-        const growth = value - this.#streamWindow;
         this.#streamWindow = value;
-        this.#streams.each((stream) => {
-          stream.window += growth;
-        });
-      }
     }
   }
 
@@ -580,7 +620,7 @@ export class Http2Connection {
   /** Resets a stream on which the peer has violated the protocol, and notifies its handler. */
   #breakOff(stream: Http2Stream, code: number): void {
     const { handler } = stream;
-    this.reset(stream, code);
+    this.reject(stream, code);
     handler.onReset(code);
   }
 

@@ -75,6 +75,11 @@ export class BlockReader {
   /** All fields of the current block as lines, including those that are dropped. */
   #listBytes = 0;
 
+  /** The length of the last block after decoding, as far as it was decoded. */
+  get decodedBytes(): number {
+    return Math.min(this.#listBytes, HEAD_BYTES_MAX);
+  }
+
   /** Reads a header block into `block`. Returns an error if the connection cannot continue. */
   read(at: number, end: number): string | undefined {
     this.#at = at;

@@ -14,15 +14,30 @@ const DELAYED: Rate = { perMs: 1, burst: 1_000 };
 /** How many resets a client may send after a pause. */
 const RESETS_AFTER_PAUSE = 50;
 
+const EARNED_PINGS_MAX = 16;
+
 export class PeerBudget {
   readonly #nuisances: TokenBucket;
   readonly #resets: TokenBucket;
   readonly #delayed: TokenBucket;
+  #earnedPings = 0;
 
   constructor(now: Millis) {
     this.#nuisances = new TokenBucket(NUISANCES, now);
     this.#resets = new TokenBucket(RESETS, now);
     this.#delayed = new TokenBucket(DELAYED, now);
+  }
+
+  /** To estimate the bandwidth, gRPC libraries answer DATA with a ping, as often as once per round trip. */
+  onDataSent(): void {
+    if (this.#earnedPings < EARNED_PINGS_MAX) this.#earnedPings += 1;
+  }
+
+  /** Returns false if the ping counts as a nuisance. */
+  takeEarnedPing(): boolean {
+    if (this.#earnedPings === 0) return false;
+    this.#earnedPings -= 1;
+    return true;
   }
 
   /** Returns false if the peer has sent too many. */

@@ -3,29 +3,12 @@ import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { FRAME, PREFACE } from "../../core/http2/frames.ts";
+import { END_HEADERS, END_STREAM, encodeFrame as frame, u32 } from "../core/ends/http2-peer.ts";
 import { type AgentProcess, Fleet } from "./fleet.ts";
 import { latencyMs, pair, raw } from "./service-under-pressure.ts";
 
-const EMPTY = new Uint8Array(0);
-const END_STREAM = 1;
-const END_HEADERS = 4;
 /** Below the limit of a frame. */
 const LONG = 16_000;
-
-function frame(type: number, flags: number, stream: number, payload: Uint8Array = EMPTY): Buffer {
-  const header = Buffer.alloc(9);
-  header.writeUIntBE(payload.length, 0, 3);
-  header[3] = type;
-  header[4] = flags;
-  header.writeUInt32BE(stream, 5);
-  return Buffer.concat([header, payload]);
-}
-
-function u32(value: number): Buffer {
-  const bytes = Buffer.alloc(4);
-  bytes.writeUInt32BE(value);
-  return bytes;
-}
 
 const HOST = "web.mesh";
 /** GET http://web.mesh/ */

@@ -8,13 +8,14 @@
 import net from "node:net";
 import { TLSSocket } from "node:tls";
 import { buffer, memory, READ, READ_BYTES } from "../../core/bytes/arena.ts";
+import { ByteQueue } from "../../core/bytes/byte-queue.ts";
 import type { Conn, ConnHandler, SocketError } from "../../core/sockets.ts";
 import { BODY_FRAME_BYTES } from "../../core/stream/stream.ts";
 import { resetSocket } from "../reset-socket.ts";
 import { type Epoll, epollInUse, inputError, systemError, type Watched } from "./epoll.ts";
 import { interceptWriteErrors, writeByNode } from "./node-writes.ts";
 import { Rest } from "./rest.ts";
-import { throwLater } from "./turn-end.ts";
+import { currentTurn, flushAtTurnEnd, throwLater } from "./turn-end.ts";
 
 /** The size of one body frame: a longer read would always leave a short frame over. */
 const SOCKET_READ_BYTES = BODY_FRAME_BYTES;
@@ -23,6 +24,10 @@ const READ_AREA = buffer.subarray(READ, READ + SOCKET_READ_BYTES);
 const LINGER_MS = 2_000;
 /** Time to read what the peer has sent before it closed the connection. */
 const LAST_INPUT_MS = 10_000;
+
+/** A body in tiny frames would cost a system call for each. Beyond a few per turn, they leave together. */
+const SHORT_WRITES_MAX = 4;
+const SHORT_WRITE_BYTES = 1024;
 
 /** Connections with input to deliver although their socket is silent. */
 let ready: NetConn[] = [];
@@ -113,6 +118,10 @@ class NetConn implements Conn, Watched {
   /** The kernel may have input, or an end behind it. */
   #isReadable = false;
   #mayHaveMore = false;
+  /** Set while output is merged, until the end of the turn or until Node has sent what precedes it. */
+  #backlog: ByteQueue | undefined;
+  #turn = 0;
+  #shortWrites = 0;
 
   constructor(handler: ConnHandler) {
     this.#handler = handler;
@@ -152,10 +161,7 @@ class NetConn implements Conn, Watched {
       this.#hasEnd = true;
       this.showAgain();
     });
-    socket.on("drain", () => {
-      this.queuedBytes = 0;
-      if (!this.isClosed) this.#handler.onDrain();
-    });
+    socket.on("drain", () => this.#onDrain());
     // Node emits no "drain" after the end.
     socket.on("finish", () => {
       this.queuedBytes = 0;
@@ -226,15 +232,54 @@ class NetConn implements Conn, Watched {
     const socket = this.#socket;
     if (this.isClosed || socket === undefined || length === 0) return;
     if (this.#writeError !== undefined) return;
-    const sent = this.#writeDirectly(socket, at, length);
-    if (sent === length) return;
-    if (sent < 0) {
-      this.#onUnsent(systemError("write", this.#epoll?.errno ?? 0));
-      return;
+    if (this.#backlog === undefined && this.#isDripping(length)) flushAtTurnEnd(this.#holdBack());
+    if (this.#backlog !== undefined) this.#backlog.add(at, at + length);
+    else {
+      const sent = this.#writeDirectly(socket, at, length);
+      if (sent === length) return;
+      // Node would keep several objects for each write that waits.
+      const onSent = socket.writableLength > 0 ? this.#holdBack() : undefined;
+      if (sent < 0) this.#onUnsent(systemError("write", this.#epoll?.errno ?? 0));
+      else writeByNode(socket, at + sent, length - sent, onSent);
     }
-    const queued = writeByNode(socket, at + sent, length - sent);
-    // Nobody has to wait for a peer that accepts nothing any more.
-    this.queuedBytes = this.#writeError === undefined ? queued : 0;
+    const queued = socket.writableLength + (this.#backlog?.length ?? 0);
+    // Below the mark, "drain" does not follow. Nobody has to wait for a peer that accepts nothing any more.
+    const mustWait = queued >= socket.writableHighWaterMark && this.#writeError === undefined;
+    this.queuedBytes = mustWait ? queued : 0;
+  }
+
+  /** Counts a write. */
+  #isDripping(length: number): boolean {
+    if (length > SHORT_WRITE_BYTES) return false;
+    const turn = currentTurn();
+    this.#shortWrites = turn === this.#turn ? this.#shortWrites + 1 : 1;
+    this.#turn = turn;
+    return this.#shortWrites > SHORT_WRITES_MAX;
+  }
+
+  /** Merges further output until the returned function is called. */
+  #holdBack(): () => void {
+    this.#backlog = new ByteQueue();
+    return () => {
+      this.#sendBacklog();
+      if (!this.#isEnding && this.#socket?.writableNeedDrain === false) this.#onDrain();
+    };
+  }
+
+  #sendBacklog(): void {
+    const socket = this.#socket;
+    const blocks = this.#backlog?.take();
+    this.#backlog = undefined;
+    if (blocks === undefined || socket?.writable !== true) return;
+    socket.cork();
+    for (const block of blocks) socket.write(block);
+    socket.uncork();
+  }
+
+  #onDrain(): void {
+    if (this.#backlog !== undefined) return;
+    this.queuedBytes = 0;
+    if (!this.isClosed) this.#handler.onDrain();
   }
 
   /** Returns how many bytes the kernel has accepted, and -1 on an error. */
@@ -247,11 +292,13 @@ class NetConn implements Conn, Watched {
   end(): void {
     if (this.isClosed || this.#isEnding) return;
     this.#isEnding = true;
+    this.#sendBacklog();
     this.#socket?.end();
   }
 
   close(): void {
     if (this.isClosed) return;
+    this.#sendBacklog();
     this.#forget();
     const socket = this.#socket;
     if (socket === undefined) return;
@@ -268,6 +315,7 @@ class NetConn implements Conn, Watched {
 
   reset(): void {
     if (this.isClosed) return;
+    this.#sendBacklog();
     this.#forget();
     if (this.#socket?.connecting === true) this.#socket.destroy();
     else if (this.#socket !== undefined) resetSocket(this.#socket);

@@ -13,17 +13,15 @@ const SHARED_BYTES = 68 * 1024;
 /** For writes that the kernel will probably accept at once. Replaced when a socket still needs it. */
 let shared = Buffer.allocUnsafeSlow(SHARED_BYTES);
 
-/** Returns how many bytes the kernel has not accepted; "drain" follows unless it is 0. */
-export function writeByNode(socket: Socket, at: number, length: number): number {
+/** `onSent` is called once the kernel has accepted the bytes. */
+export function writeByNode(socket: Socket, at: number, length: number, onSent?: () => void): void {
   // Otherwise each queued message, however short, would hold a whole buffer.
   const isQueued = socket.writableLength > 0 || socket.connecting || socket instanceof TLSSocket;
   const isShared = !isQueued && length <= SHARED_BYTES;
   const copy = isShared ? shared.subarray(0, length) : Buffer.allocUnsafe(length);
   buffer.copy(copy, 0, at, at + length);
-  const hasRoom = socket.write(copy);
+  socket.write(copy, onSent);
   if (isShared && socket.writableLength > 0) shared = Buffer.allocUnsafeSlow(SHARED_BYTES);
-  // Below the high-water mark, "drain" does not follow and is not needed.
-  return hasRoom ? 0 : socket.writableLength;
 }
 
 /** By default, Node closes a socket whose peer accepts nothing any more, and drops unread input. */

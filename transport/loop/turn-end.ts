@@ -10,6 +10,12 @@ const last: (() => void)[] = [];
 let isTurn = false;
 let isEnding = false;
 let isEndScheduled = false;
+let turn = 0;
+
+/** Changes at the end of each turn. */
+export function currentTurn(): number {
+  return turn;
+}
 
 /** Runs the callback after all input that has arrived by now. */
 export function flushAtTurnEnd(callback: () => void): void {
@@ -70,6 +76,7 @@ function endTurn(): void {
   const flushes = due;
   due = nextDue;
   nextDue = flushes;
+  turn = (turn + 1) | 0;
   isEnding = true;
   runAll(flushes);
   runAll(last);

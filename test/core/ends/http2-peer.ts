@@ -19,6 +19,20 @@ export function u32(value: number): Buffer {
   return bytes;
 }
 
+export function encodeFrame(
+  type: number,
+  flags: number,
+  stream: number,
+  payload: Uint8Array = Buffer.alloc(0),
+): Buffer {
+  const header = Buffer.alloc(9);
+  header.writeUIntBE(payload.length, 0, 3);
+  header[3] = type;
+  header[4] = flags;
+  header.writeUInt32BE(stream, 5);
+  return Buffer.concat([header, payload]);
+}
+
 export class Http2Peer {
   readonly #socket: PlainSocket;
   #rest = Buffer.alloc(0);
@@ -42,12 +56,7 @@ export class Http2Peer {
   }
 
   send(type: number, flags: number, stream: number, payload: Buffer = Buffer.alloc(0)): void {
-    const header = Buffer.alloc(9);
-    header.writeUIntBE(payload.length, 0, 3);
-    header[3] = type;
-    header[4] = flags;
-    header.writeUInt32BE(stream, 5);
-    this.#socket.write(Buffer.concat([header, payload]));
+    this.#socket.write(encodeFrame(type, flags, stream, payload));
   }
 
   #read(piece: Buffer, onFrame: (frame: Frame) => void): void {

@@ -31,6 +31,7 @@ let faults: string[];
 let now: number;
 let pausedUntil: number;
 let connection: Http2Connection;
+let isYielding = false;
 let rest: number[];
 
 beforeEach(() => {
@@ -48,7 +49,8 @@ beforeEach(() => {
     {
       onRequest: (stream) => requests.push(stream),
       onGoAway() {},
-      onResetsExceeded: (pauseMs) => {
+      onPause: (pauseMs) => {
+        isYielding = pauseMs === 0;
         pausedUntil = now + pauseMs;
       },
       onFault: (message) => faults.push(message),
@@ -67,6 +69,10 @@ function receive(bytes: readonly number[]): void {
   const whole = [...rest, ...bytes];
   memory.set(whole, READ);
   rest = whole.slice(connection.read(READ, READ + whole.length) - READ);
+  if (!isYielding) return;
+  isYielding = false;
+  connection.resume();
+  receive([]);
 }
 
 /** The frames that were written. */
@@ -196,6 +202,15 @@ describe("the server side of an HTTP/2 connection", () => {
     }
     expect(failedAt.length).toBeGreaterThan(900);
     expect(Math.max(...failedAt)).toBeLessThan(SLOW.to + 500);
+  });
+
+  it("reads a flood in steps, so that other clients get their turns", () => {
+    const flood = new Array(4_000).fill(frame(FRAME.window, 0, 0, u32(1))).flat();
+    memory.set(flood, READ);
+    const used = connection.read(READ, READ + flood.length) - READ;
+    expect(used).toBeLessThan(flood.length / 4);
+    receive([...flood.slice(used), ...frame(FRAME.headers, 5, 1, GET)]);
+    expect([requests.length, faults]).toEqual([1, []]);
   });
 
   it("resets a stream that exceeds its window", () => {

@@ -5,7 +5,9 @@ import { buffer, readText, SCRATCH, SCRATCH_BYTES, writeText } from "../../../co
 import type { Conn, ConnHandler } from "../../../core/sockets.ts";
 import { loadKoffi } from "../../../transport/koffi.ts";
 import { openDataLoop } from "../../../transport/loop/data-loop.ts";
+import { Epoll } from "../../../transport/loop/epoll.ts";
 import { acceptConn, dialConn } from "../../../transport/loop/net-conn.ts";
+import { flushAtTurnEnd } from "../../../transport/loop/turn-end.ts";
 import { eventually, portOf } from "../http/rig.ts";
 
 const SENT_BYTES = 2_000_000;
@@ -272,3 +274,44 @@ it.each([
   expect(error).toMatchObject({ code: "ECONNRESET" });
   server.close();
 });
+
+it.each([
+  ["net", 0],
+  ["auto", 0],
+  ["net", 16],
+  ["auto", 16],
+] as const)(
+  "tiny writes are merged, and keep their order (%s, behind %i MiB)",
+  async (loop, longWrites) => {
+    await openDataLoop(loop);
+    const server = net.createServer({ pauseOnConnect: true });
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    let near!: net.Socket;
+    const conn = dialConn((own) => {
+      near = net.connect({ port: portOf(server), host: "127.0.0.1", ...own });
+      return near;
+    }, ignore);
+    const [[far]] = await Promise.all([once(server, "connection"), once(near, "connect")]);
+    const spies = [vi.spyOn(near, "write"), vi.spyOn(Epoll.prototype, "write")];
+    for (let at = 0; at < longWrites; at += 1) conn.write(SCRATCH, SCRATCH_BYTES);
+    let expected = "";
+    for (let at = 0; at < 2_000; at += 1) {
+      conn.write(SCRATCH, writeText(`${at} `, SCRATCH) - SCRATCH);
+      expected += `${at} `;
+      // Behind a queue, writes of different turns are merged as well.
+      if (longWrites > 0) await new Promise<void>(flushAtTurnEnd);
+    }
+    const chunks: Buffer[] = [];
+    far.on("data", (chunk: Buffer) => chunks.push(chunk)).resume();
+    const first = longWrites * SCRATCH_BYTES;
+    await eventually(
+      () => far.bytesRead === first + expected.length && conn.queuedBytes === 0,
+      5_000,
+    );
+    expect(Buffer.concat(chunks).toString("latin1", first)).toBe(expected);
+    expect(spies.reduce((sum, { mock }) => sum + mock.calls.length, 0)).toBeLessThan(50);
+    vi.restoreAllMocks();
+    conn.close();
+    server.close();
+  },
+);
