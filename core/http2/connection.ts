@@ -38,7 +38,7 @@ export interface ConnectionOwner {
   onGoAway(): void;
   /** The server has announced how many streams it accepts. */
   onSettings?(): void;
-  /** The client has had its turn, or has reset too many requests. `read` continues after `resume`. */
+  /** The client has had its turn, or has exceeded a budget. `read` continues after `resume`. */
   onPause?(pauseMs: number): void;
   /** The peer has violated or abused the protocol, and was sent a GOAWAY with the reason. */
   onFault(message: string): void;
@@ -450,6 +450,9 @@ export class Http2Connection {
     }
     const isLast = (flags & END_STREAM) !== 0;
     const from = padding === 0 ? at : at + 1;
+    if (this.#options.isServer && !isLast) {
+      this.#pauseFor(this.#budget.takeData(length - padding, this.#options.now()));
+    }
     if (padding > 0) this.take(stream, padding);
     stream.hasGotEnd = isLast;
     stream.handler.onData(from, end - Math.max(0, padding - 1), isLast);

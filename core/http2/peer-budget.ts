@@ -14,18 +14,24 @@ const DELAYED: Rate = { perMs: 1, burst: 1_000 };
 /** How many resets a client may send after a pause. */
 const RESETS_AFTER_PAUSE = 50;
 
+/** The instance has to read each of them, on a connection that other clients share. */
+const TINY_FRAMES: Rate = { perMs: 100, burst: 5_000 };
+const TINY_FRAME_BYTES = 32;
+const TINY_FRAMES_AFTER_PAUSE = 500;
 const EARNED_PINGS_MAX = 16;
 
 export class PeerBudget {
   readonly #nuisances: TokenBucket;
   readonly #resets: TokenBucket;
   readonly #delayed: TokenBucket;
+  readonly #tinyFrames: TokenBucket;
   #earnedPings = 0;
 
   constructor(now: Millis) {
     this.#nuisances = new TokenBucket(NUISANCES, now);
     this.#resets = new TokenBucket(RESETS, now);
     this.#delayed = new TokenBucket(DELAYED, now);
+    this.#tinyFrames = new TokenBucket(TINY_FRAMES, now);
   }
 
   /** To estimate the bandwidth, gRPC libraries answer DATA with a ping, as often as once per round trip. */
@@ -49,6 +55,12 @@ export class PeerBudget {
   takeReset(now: Millis): number {
     if (this.#resets.take(1, RESETS, now)) return 0;
     return this.#resets.waitMs(RESETS, RESETS_AFTER_PAUSE);
+  }
+
+  /** The same for a DATA frame. */
+  takeData(bytes: number, now: Millis): number {
+    if (bytes >= TINY_FRAME_BYTES || this.#tinyFrames.take(1, TINY_FRAMES, now)) return 0;
+    return this.#tinyFrames.waitMs(TINY_FRAMES, TINY_FRAMES_AFTER_PAUSE);
   }
 
   /** The same for a request that a pause has delayed, or that has not begun. */

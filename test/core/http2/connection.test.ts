@@ -213,6 +213,12 @@ describe("the server side of an HTTP/2 connection", () => {
     expect([requests.length, faults]).toEqual([1, []]);
   });
 
+  it("pauses a client that sends its body byte by byte", () => {
+    receive(frame(FRAME.headers, 4, 1, GET));
+    receive(new Array(6_000).fill(frame(FRAME.data, 0, 1, [0])).flat());
+    expect([pausedUntil, faults]).toEqual([5, []]);
+  });
+
   it("resets a stream that exceeds its window", () => {
     receive(frame(FRAME.headers, 4, 1, GET));
     const bytes = new Array<number>(16_000).fill(0);
