@@ -29,6 +29,14 @@ const NATIVE_BINDING =
   'module.exports = require("./native/" + process.platform + "-" + process.arch + "/sodium.node");';
 /** All modules of Node but one: see `http`. */
 const EXTERNAL = builtinModules.filter((name) => name !== "http").map(toPattern);
+/**
+ * Each thread keeps the source of its modules in memory, at two bytes per character if a single one is not ASCII. Names
+ * and lines stay, for stack traces; licenses are in a file of their own.
+ */
+const COMPACT = {
+  comments: false,
+  minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
+} as const;
 const DECLARATIONS = "build/declarations";
 
 /** `entries` maps output names in `folder` to source files. Returns the bundled modules. */
@@ -50,6 +58,7 @@ export async function bundleCode(
     format: "esm",
     entryFileNames: "[name].js",
     chunkFileNames: "[name]-[hash].js",
+    ...COMPACT,
   });
   await code.close();
   return modulesOf(written);
@@ -105,7 +114,7 @@ export async function bundleSodium(folder: string): Promise<readonly string[]> {
       },
     ],
   });
-  const written = await code.write({ file: join(folder, "sodium.cjs"), format: "cjs" });
+  const written = await code.write({ file: join(folder, "sodium.cjs"), format: "cjs", ...COMPACT });
   await code.close();
   for (const target of SODIUM_TARGETS) {
     const prebuilt = `node_modules/sodium-native/prebuilds/${target}/sodium-native.node`;
