@@ -22,6 +22,7 @@ import { type Change, change, openDatabase } from "./database.ts";
 import type { HeldLock } from "./directory-lock.ts";
 import { readEpoch, writeEpoch } from "./epoch-file.ts";
 import { WriteBehind } from "./write-behind.ts";
+import { WriteCheck } from "./write-check.ts";
 import { Writer } from "./writer.ts";
 
 const DATABASE = "state.db";
@@ -29,8 +30,6 @@ const SURPLUS_PEERS =
   "DELETE FROM peers WHERE id IN (SELECT id FROM peers ORDER BY last_seen DESC LIMIT -1 OFFSET ?)";
 /** How often the agent tests whether it can write. */
 const CHECK_INTERVAL_MS = 10_000;
-/** A disk that takes longer for a write is reported as a fault. */
-const WRITE_MS_MAX = 10_000;
 
 export interface OpenStateOptions {
   /** Called if peers or documents cannot be written; the write is retried. */
@@ -65,8 +64,7 @@ class SqliteState implements AgentState {
   readonly #lock: HeldLock;
   readonly #writer: Writer;
   readonly #behind: WriteBehind;
-  readonly #checks: NodeJS.Timeout;
-  #fault: string | undefined;
+  readonly #check: WriteCheck;
   #closed: Promise<void> | undefined;
 
   constructor(
@@ -83,10 +81,11 @@ class SqliteState implements AgentState {
     this.#lock = lock;
     this.warnings = warnings;
     this.#writer = new Writer(file, database);
-    this.#behind = new WriteBehind(this.#writer, (why) =>
-      onWarning?.(`cannot store known members in ${dir}: ${why}`),
-    );
-    this.#checks = setInterval(() => void this.#check(), checkIntervalMs).unref();
+    this.#check = new WriteCheck(dir, this.#writer, checkIntervalMs);
+    this.#behind = new WriteBehind(this.#writer, (why) => {
+      this.#check.suspect();
+      onWarning?.(`cannot store known members in ${dir}: ${why}`);
+    });
   }
 
   nodeName(): string | undefined {
@@ -266,9 +265,7 @@ class SqliteState implements AgentState {
     const file = join(this.#dir, DATABASE);
     // SQLite keeps writing to a deleted file without an error.
     if (inodeOf(file) !== this.#inode) return `${file} was deleted or replaced`;
-    const { delayMs } = this.#writer;
-    if (delayMs < WRITE_MS_MAX) return this.#fault;
-    return `a write has been waiting for the disk for ${Math.round(delayMs / 1_000)} s`;
+    return this.#check.fault;
   }
 
   close(): Promise<void> {
@@ -277,25 +274,13 @@ class SqliteState implements AgentState {
   }
 
   async #close(): Promise<void> {
-    clearInterval(this.#checks);
     try {
+      await this.#check.stop();
       await this.#behind.close();
       await this.#writer.close();
       this.#database.close();
     } finally {
       this.#lock.release();
-    }
-  }
-
-  async #check(): Promise<void> {
-    if (this.#writer.delayMs > 0) return;
-    const query =
-      "INSERT INTO facts VALUES ('written', 1) ON CONFLICT DO UPDATE SET value = value + 1";
-    try {
-      await this.#writer.write([{ query, values: [] }], false);
-      this.#fault = undefined;
-    } catch (error) {
-      this.#fault = (error as Error).message;
     }
   }
 
@@ -323,6 +308,7 @@ class SqliteState implements AgentState {
     try {
       return await this.#writer.write(changes, true);
     } catch (cause) {
+      this.#check.suspect();
       throw this.#failure(what, cause);
     }
   }
