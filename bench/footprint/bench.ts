@@ -2,15 +2,17 @@
  * The cost of an idle agent: its start, the first request over a new link, and its memory alone,
  * per link, per idle client connection, per registered instance and per idle actor. Memory is the
  * resident memory of the process after it has settled. Per-item values are measured over many items
- * and include memory that the garbage collector has not returned.
+ * and include memory that the garbage collector has not returned. --only rest measures packaged agents after two
+ * minutes instead; it needs 11,000 open files.
  */
 import { execFileSync } from "node:child_process";
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { resolve } from "node:path";
 import { type AgentProcess, CHECKOUT, Fleet, get } from "../../test/integration/fleet.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { ask, firstMessage, privateBytes, residentBytes, Workplace } from "../harness/processes.ts";
 import { Measurements } from "../harness/report.ts";
+import { type Add, measureRest, open, request } from "./at-rest.ts";
 
 const OWN_NAME = "grapevine";
 const DEFAULT_ROUNDS = 3;
@@ -24,12 +26,15 @@ const WATCHED = 200;
 const FIRST_ACTORS = 2_000;
 const SETTLE_MS = 1_500;
 
-type Add = (name: string, unit: string, value: number) => void;
-
 export async function run(options: BenchOptions): Promise<Outcome> {
   const measurements = new Measurements();
   const add: Add = (name, unit, value) =>
     measurements.add(OWN_NAME, { case: name, unit, better: "lower" }, value);
+  if (options.only === "rest") {
+    options.progress("letting two agents rest for two minutes");
+    await measureRest(add);
+    return { rows: measurements.rows(), skipped: [], versions: {}, notes: ["resident memory"] };
+  }
   const rounds = options.rounds ?? DEFAULT_ROUNDS;
   if (options.only !== "watching") {
     options.progress("building the package");
@@ -119,22 +124,11 @@ async function measureLinks(
 async function measureConnections(agent: AgentProcess, add: Add): Promise<void> {
   const before = residentBytes([agent.pid]);
   const sockets: Socket[] = [];
-  for (let at = 0; at < CONNECTIONS; at += 1) sockets.push(await idleConnection(agent));
+  for (let at = 0; at < CONNECTIONS; at += 1) sockets.push(await request(await open(agent)));
   await settle();
   const grown = residentBytes([agent.pid]) - before;
   add("memory per idle client connection", "kB", grown / CONNECTIONS / 1e3);
   for (const socket of sockets) socket.destroy();
-}
-
-/** A connection that has received one response. */
-function idleConnection(agent: AgentProcess): Promise<Socket> {
-  return new Promise((resolve, reject) => {
-    const [host, port] = agent.proxy.split(":");
-    const socket = connect({ host, port: Number(port) });
-    socket.once("error", reject);
-    socket.once("data", () => resolve(socket));
-    socket.write("GET / HTTP/1.1\r\nhost: near.mesh\r\n\r\n");
-  });
 }
 
 async function measureInstances(fleet: Fleet, agent: AgentProcess, add: Add): Promise<void> {
