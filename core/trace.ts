@@ -67,8 +67,8 @@ export function readHex32(first: number): number {
 export function halfOfId(id: string, first: 0 | 8): number {
   let value = 0;
   for (let at = first; at < first + 8; at += 1) {
-    const code = id.charCodeAt(at);
-    value = (value << 4) | (code < 58 ? code - 48 : code - 87);
+    // A table, because no processor can predict whether a random digit is a letter.
+    value = (value << 4) | (HEX[id.charCodeAt(at)] as number);
   }
   return value;
 }

@@ -1,18 +1,21 @@
 /** Adds this hop to the X-Forwarded-* fields of the neutral head in SCRATCH. */
-import { endLine, literal, writeLiteral, writeText } from "../bytes/arena.ts";
+import { literal, writeLiteral, writeText } from "../bytes/arena.ts";
 import { readFields, section } from "../http/field-lines.ts";
 import { head } from "../http/head.ts";
+import { memoize } from "../memoize.ts";
 
-const FORWARDED_FOR = literal("x-forwarded-for: ");
-const FORWARDED_PROTO = literal("\r\nx-forwarded-proto: ");
-const FORWARDED_HOST = literal("\r\nx-forwarded-host: ");
+const forLine = memoize((address) => literal(`x-forwarded-for: ${address}\r\n`));
+const hostLine = memoize((host) => literal(`x-forwarded-host: ${host}\r\n`));
+const HTTP_LINE = literal("x-forwarded-proto: http\r\n");
+const HTTPS_LINE = literal("x-forwarded-proto: https\r\n");
 
 export function addForwarded(address: string, host: string, proto: "http" | "https"): void {
   if (!head.isForwarded) {
-    let to = writeText(address, writeLiteral(FORWARDED_FOR, head.end));
-    to = writeText(proto, writeLiteral(FORWARDED_PROTO, to));
-    if (host !== "") to = writeText(host, writeLiteral(FORWARDED_HOST, to));
-    head.end = endLine(to);
+    const to = writeLiteral(
+      proto === "http" ? HTTP_LINE : HTTPS_LINE,
+      writeLiteral(forLine(address), head.end),
+    );
+    head.end = host === "" ? to : writeLiteral(hostLine(host), to);
     return;
   }
   // An earlier proxy has already added some of these fields.

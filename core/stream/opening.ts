@@ -9,7 +9,8 @@
  * On the loopback, a destination outside the mesh is named "outside HOST CLIENT", where CLIENT is
  * the address of the client. HOST is "NAMESPACE/NAME/INSTANCE" if it is declared.
  */
-import { readInternedText, words, writeText } from "../bytes/arena.ts";
+import { literal, readInternedText, words, writeLiteral } from "../bytes/arena.ts";
+import { internalize } from "../internalize.ts";
 import { memoize } from "../memoize.ts";
 import type { ServiceKey } from "../types.ts";
 
@@ -27,6 +28,8 @@ export interface Opening {
   name: string;
 }
 
+const encoded = memoize(literal);
+
 /** Returns the offset after the opening. */
 export function writeOpening(opening: Opening, at: number): number {
   const { idHigh, idLow, deadlineLeftMs, port, name } = opening;
@@ -37,7 +40,7 @@ export function writeOpening(opening: Opening, at: number): number {
     deadlineLeftMs === undefined ? NO_DEADLINE : Math.max(0, Math.min(2 ** 31 - 1, deadlineLeftMs));
   words[first + 3] = port;
   words[first + 4] = name.length;
-  return writeText(name, at + FIXED_BYTES);
+  return writeLiteral(encoded(name), at + FIXED_BYTES);
 }
 
 /** Returns the offset of the request after the opening, or -1 if the opening is malformed. */
@@ -87,8 +90,8 @@ const partsOf = memoize((name) => {
   const end = space < 0 ? name.length : space;
   const slash = name.lastIndexOf("/", end);
   return {
-    service: name.slice(0, slash) as ServiceKey,
-    instance: name.slice(slash + 1, end),
+    service: internalize(name.slice(0, slash)) as ServiceKey,
+    instance: internalize(name.slice(slash + 1, end)),
     workload: name.slice(end + 1),
   };
 });

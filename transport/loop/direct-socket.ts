@@ -3,6 +3,7 @@
  * closes the socket, and sends what the kernel does not accept at once.
  */
 import type { Socket } from "node:net";
+import { performance } from "node:perf_hooks";
 import { type Epoll, epollInUse, inputError, systemError, type Watched } from "./epoll.ts";
 
 export interface DirectSocketEvents {

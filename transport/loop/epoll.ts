@@ -3,6 +3,7 @@
  * loop, in whose place it waits: timers, promises and Node's own sockets are unaffected.
  */
 import type { Socket } from "node:net";
+import { performance } from "node:perf_hooks";
 import { getSystemErrorName } from "node:util";
 import { holdTime, releaseTime } from "../clock.ts";
 import type { NodeLoop } from "./node-loop.ts";
