@@ -3,7 +3,8 @@
  * service whose port the same process listens on. A hint for people, never used for authorization: it
  * needs root or the same user, and knows only connections that are still open. Linux only.
  */
-import { readdir, readFile, readlink } from "node:fs/promises";
+import { readdir, readlink } from "node:fs/promises";
+import { readSockets, type SocketRow } from "./socket-table.ts";
 
 /** A scan takes about 20 ms with 1,000 sockets on the host, and may use 1% of the time. */
 const REST_TIMES = 100;
@@ -19,14 +20,6 @@ const KNOWN_MAX = 20_000;
 const DESCRIPTORS_MAX = 8_192;
 /** Processes that are read at the same time: one after the other takes seconds on a busy host. */
 const BATCH = 32;
-const LISTENING = "0A";
-
-/** Rows of /proc/net/tcp, as far as they matter. */
-interface SocketRow {
-  readonly port: number;
-  readonly inode: string;
-  readonly isListening: boolean;
-}
 
 interface Owner {
   /** Undefined: a program that is no instance. */
@@ -80,12 +73,12 @@ export class SocketOwners {
     const services = this.#listeners();
     const found = new Map<number, string>();
     if (services.size === 0) return found;
-    const rows = await readSockets();
+    const rows = await readSockets((port, isListening) =>
+      (isListening ? services : ports).has(port),
+    );
     await this.#findProcesses(services, rows);
     const wanted = new Map(
-      rows
-        .filter((row) => !row.isListening && ports.has(row.port))
-        .map((row) => [row.inode, row.port]),
+      rows.filter((row) => !row.isListening).map((row) => [row.inode, row.port]),
     );
     for await (const [pid, inodes] of socketsOfAll([...this.#processes.keys()])) {
       const service = this.#processes.get(pid);
@@ -120,20 +113,6 @@ export class SocketOwners {
     }
     this.#processes = processes;
   }
-}
-
-async function readSockets(): Promise<SocketRow[]> {
-  const files = ["/proc/net/tcp", "/proc/net/tcp6"];
-  const texts = await Promise.all(files.map((file) => readFile(file, "latin1").catch(() => "")));
-  return texts.flatMap((text) => text.split("\n").slice(1).flatMap(parseRow));
-}
-
-function parseRow(line: string): SocketRow[] {
-  const [, local = "", , state, , , , , , inode = "0"] = line.trim().split(/\s+/);
-  // Connections in TIME_WAIT have no owner.
-  if (inode === "0") return [];
-  const port = Number.parseInt(local.slice(local.lastIndexOf(":") + 1), 16);
-  return [{ port, inode, isListening: state === LISTENING }];
 }
 
 async function* socketsOfAll(pids: readonly string[]): AsyncIterable<[string, string[]]> {

@@ -9,39 +9,51 @@ const CONNECTIONS = 10_000;
 const STARTED_MS = 30_000;
 /** V8 returns the garbage of the start to the system after about 100 s. */
 const RESTED_MS = 120_000;
-const SETTLE_MS = 5_000;
+/** Until the thread that writes the state has ended. */
+const SETTLE_MS = 11_000;
 
 export type Add = (name: string, unit: string, value: number) => void;
 
-export async function measureRest(add: Add): Promise<void> {
+export async function measureRest(dataThreads: number, add: Add): Promise<void> {
   await using fleet = new Fleet();
   const port = await fleet.server((_request, response) => response.end("ok"));
-  const agents = new Map<string, AgentProcess>();
-  for (const threads of ["0", "1"]) {
-    const args = ["--data-threads", threads, "--cluster", `threads${threads}`];
-    const agent = await fleet.agent(`threads${threads}`, { args });
+  const start = async (name: string) => {
+    const agent = await fleet.agent(name, {
+      args: ["--data-threads", `${dataThreads}`, "--cluster", name],
+    });
     await fleet.api(agent, "PUT", "/v1/services/default/near/_", { ports: [{ port }] });
-    agents.set(threads === "0" ? "no data thread" : "one data thread", agent);
-  }
+    return agent;
+  };
+  const note = (what: string, bytes: number) =>
+    add(`--data-threads ${dataThreads}: ${what}`, "MB", bytes / 1e6);
+  const idle = await start("idle");
   await delay(STARTED_MS);
-  for (const [name, { pid }] of agents)
-    add(`${name}: after 30 s`, "MB", residentBytes([pid]) / 1e6);
+  note("after 30 s", residentBytes([idle.pid]));
   await delay(RESTED_MS - STARTED_MS);
-  for (const [name, agent] of agents) {
-    const atRest = residentBytes([agent.pid]);
-    add(`${name}: after 2 min`, "MB", atRest / 1e6);
-    add(`${name}: private part of that`, "MB", privateBytes(agent.pid) / 1e6);
-    const addGrowth = async (what: string) => {
-      await delay(SETTLE_MS);
-      add(`${name}: ${what}`, "MB", (residentBytes([agent.pid]) - atRest) / 1e6);
-    };
-    const sockets: Socket[] = [];
-    for (let at = 0; at < CONNECTIONS; at += 1) sockets.push(await open(agent));
-    await addGrowth(`more for ${CONNECTIONS} idle connections`);
-    for (const socket of sockets) await request(socket);
-    await addGrowth("the same after a request on each");
-    for (const socket of sockets) socket.resetAndDestroy();
-  }
+  note("after 2 min", residentBytes([idle.pid]));
+  note("private part of that", privateBytes(idle.pid));
+  note(`${CONNECTIONS} silent connections add`, await growth(idle, () => open(idle)));
+  // Traffic takes memory for compiled code, records and garbage, however few connections carry it.
+  const busy = await start("busy");
+  const socket = await open(busy);
+  for (let at = 0; at < 2 * CONNECTIONS; at += 1) await request(socket);
+  socket.destroy();
+  await delay(SETTLE_MS);
+  note(`after ${2 * CONNECTIONS} requests on one connection`, residentBytes([busy.pid]));
+  note(
+    `${CONNECTIONS} used connections add`,
+    await growth(busy, async () => await request(await open(busy))),
+  );
+}
+
+async function growth({ pid }: AgentProcess, connection: () => Promise<Socket>): Promise<number> {
+  const before = residentBytes([pid]);
+  const sockets: Socket[] = [];
+  for (let at = 0; at < CONNECTIONS; at += 1) sockets.push(await connection());
+  await delay(SETTLE_MS);
+  const grown = residentBytes([pid]) - before;
+  for (const socket of sockets) socket.resetAndDestroy();
+  return grown;
 }
 
 export async function open({ proxy }: AgentProcess): Promise<Socket> {

@@ -31,8 +31,10 @@ export async function run(options: BenchOptions): Promise<Outcome> {
   const add: Add = (name, unit, value) =>
     measurements.add(OWN_NAME, { case: name, unit, better: "lower" }, value);
   if (options.only === "rest") {
-    options.progress("letting two agents rest for two minutes");
-    await measureRest(add);
+    for (const dataThreads of [0, 1]) {
+      options.progress(`an agent with --data-threads ${dataThreads} rests for two minutes`);
+      await measureRest(dataThreads, add);
+    }
     return { rows: measurements.rows(), skipped: [], versions: {}, notes: ["resident memory"] };
   }
   const rounds = options.rounds ?? DEFAULT_ROUNDS;

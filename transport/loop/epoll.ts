@@ -36,6 +36,8 @@ const NODE = 0;
 /** Timers may be late by this much, as in Node. */
 const TIME_MS = 1;
 
+function readNothing(): void {}
+
 let inUse: Epoll | undefined;
 
 /** For the connections that are opened from now on; undefined: `net` does everything. */
@@ -100,7 +102,7 @@ export class Epoll {
     handle.reading = false;
     handle.readStop();
     // A stream that has been read asks for more input as soon as this turn ends.
-    socket._read = () => {};
+    socket._read = readNothing;
     // Node's loop would go on watching the socket until its next event. As these are handled here, each would wake
     // it in vain. But it must know when it can send the rest.
     if (socket.writableLength === 0) this.#calls.ignore(this.#loop.descriptor, descriptor);

@@ -91,6 +91,9 @@ function readingSocket(socket: net.Socket, onread: net.OnReadOpts): net.Socket |
   return taken;
 }
 
+const CONN = Symbol("conn");
+type UsedSocket = net.Socket & { [CONN]: NetConn };
+
 class NetConn implements Conn, Watched {
   isClosed = false;
   queuedBytes = 0;
@@ -120,6 +123,7 @@ class NetConn implements Conn, Watched {
   #mayHaveMore = false;
   /** Set while output is merged, until the end of the turn or until Node has sent what precedes it. */
   #backlog: ByteQueue | undefined;
+  #isIntercepted = false;
   #turn = 0;
   #shortWrites = 0;
 
@@ -151,26 +155,44 @@ class NetConn implements Conn, Watched {
     return this.#rest.length;
   }
 
+  /** Shared by all sockets, because closures would be a fifth of an idle connection. */
+  static readonly #listeners = Object.entries({
+    // Handled here because "close" follows some phases of the event loop later.
+    error(this: UsedSocket, error: SocketError) {
+      this[CONN].#onGone(error);
+    },
+    end(this: UsedSocket) {
+      this[CONN].#hasEnd = true;
+      this[CONN].showAgain();
+    },
+    drain(this: UsedSocket) {
+      this[CONN].#onDrain();
+    },
+    finish(this: UsedSocket) {
+      // Node emits no "drain" after the end.
+      this[CONN].queuedBytes = 0;
+      this[CONN].#closeIfOver();
+    },
+    close(this: UsedSocket) {
+      const conn = this[CONN];
+      // Not before: until then, epoll reports events of the descriptor under this id.
+      if (conn.#watchId >= 0) conn.#epoll?.remove(conn.#watchId);
+      conn.#onGone(undefined);
+    },
+  });
+
   use(socket: net.Socket): void {
     this.#socket = socket;
-    if (!(socket instanceof TLSSocket))
-      interceptWriteErrors(socket, (error) => this.#onUnsent(error));
-    // Handled here because "close" follows some phases of the event loop later.
-    socket.on("error", (error: SocketError) => this.#onGone(error));
-    socket.on("end", () => {
-      this.#hasEnd = true;
-      this.showAgain();
-    });
-    socket.on("drain", () => this.#onDrain());
-    // Node emits no "drain" after the end.
-    socket.on("finish", () => {
-      this.queuedBytes = 0;
-    });
-    socket.on("close", () => {
-      // Not before: until then, epoll reports events of the descriptor under this id.
-      if (this.#watchId >= 0) this.#epoll?.remove(this.#watchId);
-      this.#onGone(undefined);
-    });
+    (socket as UsedSocket)[CONN] = this;
+    for (const [event, listener] of NetConn.#listeners) socket.on(event, listener);
+  }
+
+  /** Before Node's first write. With epoll, most connections never have one. */
+  #intercept(socket: net.Socket): net.Socket {
+    if (this.#isIntercepted || socket instanceof TLSSocket) return socket;
+    this.#isIntercepted = true;
+    interceptWriteErrors(socket, (error) => this.#onUnsent(error));
+    return socket;
   }
 
   /** Reads and writes through the descriptor from now on, if epoll is used and can watch it. */
@@ -182,7 +204,6 @@ class NetConn implements Conn, Watched {
     this.#epoll = epoll;
     this.#descriptor = taken.descriptor;
     this.#watchId = taken.id;
-    socket.on("finish", () => this.#closeIfOver());
     return true;
   }
 
@@ -240,7 +261,7 @@ class NetConn implements Conn, Watched {
       // Node would keep several objects for each write that waits.
       const onSent = socket.writableLength > 0 ? this.#holdBack() : undefined;
       if (sent < 0) this.#onUnsent(systemError("write", this.#epoll?.errno ?? 0));
-      else writeByNode(socket, at + sent, length - sent, onSent);
+      else writeByNode(this.#intercept(socket), at + sent, length - sent, onSent);
     }
     const queued = socket.writableLength + (this.#backlog?.length ?? 0);
     // Below the mark, "drain" does not follow. Nobody has to wait for a peer that accepts nothing any more.
@@ -271,7 +292,7 @@ class NetConn implements Conn, Watched {
     const blocks = this.#backlog?.take();
     this.#backlog = undefined;
     if (blocks === undefined || socket?.writable !== true) return;
-    socket.cork();
+    this.#intercept(socket).cork();
     for (const block of blocks) socket.write(block);
     socket.uncork();
   }
