@@ -2,7 +2,9 @@
 import { assert } from "../assert.ts";
 import type { NodeId } from "../types.ts";
 import { type AcceptStream, Carrier } from "./carrier.ts";
-import type { Stream } from "./stream.ts";
+import type { Stream, StreamEnd } from "./stream.ts";
+
+const ID_MAX = 0x7fff_ffff;
 
 export class Loopback extends Carrier {
   readonly isFull = false;
@@ -11,13 +13,29 @@ export class Loopback extends Carrier {
   readonly #runTurn = () => this.#turn();
   #runs: Uint8Array[] = [];
   #isScheduled = false;
-  #lastId = 0;
+  #lastId: number;
+  #successor: Loopback | undefined;
 
   /** `schedule` runs the callback at the end of the event-loop turn. */
-  constructor(self: NodeId, schedule: (callback: () => void) => void, accept: AcceptStream) {
+  constructor(
+    self: NodeId,
+    schedule: (callback: () => void) => void,
+    accept: AcceptStream,
+    lastId = 0,
+  ) {
     super(self);
+    this.#lastId = lastId;
     this.#schedule = schedule;
     this.#accept = accept;
+  }
+
+  /** A busy agent uses up the ids within days. Open streams stay here, and new ones go to a successor. */
+  override open(end: StreamEnd): Stream {
+    if (this.#lastId < ID_MAX) return super.open(end);
+    if (this.#successor === undefined || this.#successor.#lastId === ID_MAX) {
+      this.#successor = new Loopback(this.peer, this.#schedule, this.#accept);
+    }
+    return this.#successor.open(end);
   }
 
   protected takeStreamId(): number {
