@@ -233,7 +233,7 @@ function lowerValue(colon: number, stop: number): string {
 }
 
 function optionsOf(value: string): string[] {
-  return value.split(",").map((option) => option.replace(/^[ \t]+|[ \t]+$/g, ""));
+  return value.split(",").map((option) => trimmed(option, 0));
 }
 
 function hasOption(colon: number, stop: number, option: string): boolean {
@@ -377,9 +377,10 @@ export function removeUnwanted(mayUpgrade: boolean): void {
 
 /** Removes all fields with these lower-case names from the copy. */
 export function removeFields(names: readonly string[]): void {
+  const unwanted = new Set(names);
   const kept = readText(section.start, head.end)
     .split("\r\n")
-    .filter((line) => !names.includes(line.slice(0, line.indexOf(":")).toLowerCase()));
+    .filter((line) => !unwanted.has(line.slice(0, line.indexOf(":")).toLowerCase()));
   head.end = writeText(kept.join("\r\n"), section.start);
 }
 

@@ -9,13 +9,15 @@
  * wrong callers. Anything ambiguous is therefore refused (RFC 9110 §5, RFC 9112 §2 to §7).
  */
 import { copyBytes, readText, SCRATCH, SCRATCH_BYTES, writeText } from "../bytes/arena.ts";
-import { HEAD_BYTES_MAX, HEADER_FIELDS_MAX } from "../limits.ts";
+import { ADDED_HEAD_BYTES_MAX, HEAD_BYTES_MAX, HEADER_FIELDS_MAX } from "../limits.ts";
 import { judgeFields, removeFields, removeUnwanted, section } from "./field-lines.ts";
 import { bad, head, METHOD_CONNECT, REFUSED } from "./head.ts";
 import { SWITCHING_PROTOCOLS } from "./message.ts";
 import { judgeRequestLine, judgeStatusLine } from "./start-line.ts";
 
 const UPGRADE_REQUIRED = 426;
+/** With the empty line. Encoders reserve room for no more than this. */
+const NEUTRAL_BYTES_MAX = HEAD_BYTES_MAX + ADDED_HEAD_BYTES_MAX + 2;
 
 /**
  * Where to stop reading. What follows the longest head is never looked at, so that the result does not
@@ -31,7 +33,7 @@ function limitOf(at: number, end: number): number {
  */
 export function judgeRequest(at: number, end: number, to: number, isNeutral = false): number {
   // Agents add fields to heads that are as long as allowed.
-  const limit = isNeutral ? end : limitOf(at, end);
+  const limit = isNeutral ? Math.min(end, at + NEUTRAL_BYTES_MAX) : limitOf(at, end);
   const fieldsMax = isNeutral ? 2 * HEADER_FIELDS_MAX : HEADER_FIELDS_MAX;
   const fields = judgeRequestLine(at, limit, to);
   if (fields < 0) return fields;

@@ -30,6 +30,8 @@ export interface CarrierHost {
 }
 
 const LARGE_RUN_BYTES = 16 * 1024;
+/** Whole requests up to this size are served even if the peer has used up its budget of bytes. */
+const SMALL_REQUEST_BYTES = 4 * 1024;
 /** Bodies wait while the link has more unsent bytes than this. */
 const FULL_BYTES = 64 * 1024;
 
@@ -97,7 +99,7 @@ export class LinkCarrier extends Carrier {
   }
 
   protected accept(stream: Stream, word: number, at: number, end: number): void {
-    const refusal = this.#host.refusalOf((word & FLAG_END) === 0);
+    const refusal = this.#host.refusalOf((word & FLAG_END) === 0 || end - at > SMALL_REQUEST_BYTES);
     if (refusal !== undefined) {
       stream.reset(refusal);
       return;

@@ -1,9 +1,11 @@
-/** Responses from an agent that sends whatever it likes. */
+/** Requests and responses from an agent that sends whatever it likes. */
 import fc from "fast-check";
 import { afterEach, expect, it, vi } from "vitest";
-import { memory, READ, writeText } from "../../../core/bytes/arena.ts";
+import { buffer, memory, READ, writeText } from "../../../core/bytes/arena.ts";
 import { Serving } from "../../../core/ends/serving.ts";
 import { FRAME } from "../../../core/http2/frames.ts";
+import { decodeError } from "../../../core/link/failures.ts";
+import type { Carrier } from "../../../core/stream/carrier.ts";
 import {
   DATA,
   FLAG_END,
@@ -12,8 +14,11 @@ import {
   FLAG_UNREAD,
   FLAG_UNSIZED,
   INFORM,
+  OPEN,
   REPLY,
 } from "../../../core/stream/frames.ts";
+import { writeOpening } from "../../../core/stream/opening.ts";
+import type { NodeId } from "../../../core/types.ts";
 import { END_HEADERS, END_STREAM, type Frame, Http2Peer } from "./http2-peer.ts";
 import { Mesh } from "./mesh.ts";
 
@@ -121,3 +126,42 @@ it.each([1, 2])(
     expect(bytes).toBeLessThan(500_000);
   },
 );
+
+/** Sends a request as one frame to an instance that reads no bodies. Returns the codes of the refusals. */
+function refusalsOf(request: string, times: number): Set<string | undefined> {
+  const mesh = new Mesh(1, { "default/web": "h2c" }, (socket) =>
+    new Http2Peer(socket, true, () => {}).settings(),
+  );
+  const link = () =>
+    mesh.requests.options.carrierTo("b" as NodeId, { onCarrier() {}, onNoCarrier() {} });
+  const opening = {
+    idHigh: 0,
+    idLow: 0,
+    deadlineLeftMs: undefined,
+    port: 80,
+    name: "default/web/at-b",
+  };
+  const codes = new Set<string | undefined>();
+  link();
+  mesh.world.run(100);
+  for (let time = 0; time < times; time += 1) {
+    const stream = (link() as Carrier).open({
+      onFrame: (_stream, _word, at, end) => codes.add(decodeError(buffer.subarray(at, end))?.short),
+      onRoom() {},
+      onLost() {},
+    });
+    stream.send(OPEN | FLAG_END, writeText(request, writeOpening(opening, stream.frame())), 0);
+    mesh.world.run(20);
+  }
+  return codes;
+}
+
+it("a head that would not fit where it is encoded is refused", () => {
+  const request = `GET / HTTP/1.1\r\nHost: a\r\nlong: ${"x".repeat(270_000)}\r\n\r\n`;
+  expect(refusalsOf(request, 1)).toEqual(new Set(["bad_request"]));
+});
+
+it("bodies that arrive with their heads count towards the peer's budget", () => {
+  const request = `PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 270000\r\n\r\n${"x".repeat(270_000)}`;
+  expect(refusalsOf(request, 150)).toEqual(new Set(["overloaded"]));
+});
