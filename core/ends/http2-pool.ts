@@ -2,7 +2,10 @@
  * HTTP/2 connections to one instance. Requests share a connection as long as it accepts more;
  * another is opened when it is full or about to close.
  */
+import { SCRATCH } from "../bytes/arena.ts";
 import { GrapevineError, isRequestErrorCode } from "../errors.ts";
+import { section } from "../http/field-lines.ts";
+import { head } from "../http/head.ts";
 import { type ConnectionOwner, Http2Connection, STREAMS_MAX } from "../http2/connection.ts";
 import { CODE } from "../http2/frames.ts";
 import { LinkedList } from "../linked-list.ts";
@@ -22,6 +25,17 @@ const UNBLOCKED_MAX = 32;
 const UPLOAD_MS = 50;
 /** For the rest of a request that was answered early. */
 const UNREAD_MS = 60_000;
+/** A GOAWAY that has crossed a request arrives well within this time. */
+const RECALL_MS = 2_000;
+/**
+ * Servers close the whole connection if a head is too large for them: nginx from 8 KiB per field, without announcing it.
+ * Larger heads therefore do not share a connection with ordinary ones.
+ */
+const ORDINARY_HEAD_BYTES = 8_000;
+/** How HTTP/2 counts the size of a header list (RFC 9113 §6.5.2). */
+const FIELD_OVERHEAD_BYTES = 32;
+/** The pseudo-header fields, and the caller. */
+const ADDED_FIELDS = 5;
 
 export class Http2Pool<Target> {
   readonly name: string;
@@ -38,11 +52,25 @@ export class Http2Pool<Target> {
   }
 
   /** Sends the request whose neutral head is in SCRATCH; its body begins at `at`. */
-  start(stream: Stream, word: number, at: number, end: number, visit: Visit): void {
+  start(
+    stream: Stream,
+    word: number,
+    at: number,
+    end: number,
+    visit: Visit,
+    isPatient: boolean,
+  ): void {
     const served = new Http2Served(stream, this.name, visit, this.#options.clock);
-    const connection = this.#choose((word & FLAG_END) === 0);
+    served.isPatient = isPatient;
+    const connection = this.#choose((word & FLAG_END) === 0, this.#isHeadLarge());
     if (connection instanceof GrapevineError) served.fail(connection);
     else connection.start(served, word, at, end);
+  }
+
+  #isHeadLarge(): boolean {
+    const [first] = this.#connections;
+    const bytes = head.end - SCRATCH + (section.count + ADDED_FIELDS) * FIELD_OVERHEAD_BYTES;
+    return bytes > ORDINARY_HEAD_BYTES || (first !== undefined && bytes > first.headerListBytesMax);
   }
 
   /** Starts the requests held for a new connection, now that its limit is known; others take what exceeds that. */
@@ -52,8 +80,15 @@ export class Http2Pool<Target> {
       connection.end(new GrapevineError("overloaded", `${this.name} accepts no requests`));
       return;
     }
+    this.#place(connection, held);
+  }
+
+  /** Starts requests on their connection or, if that has no room, on one like it. */
+  #place(connection: SharedConnection, held: readonly Http2Served[]): void {
     for (const served of held) {
-      const chosen = connection.hasRoom ? connection : this.#choose(served.isSending);
+      const chosen = connection.hasRoom
+        ? connection
+        : this.#choose(served.isSending, connection.hasLargeHeads);
       if (chosen instanceof GrapevineError) served.fail(chosen);
       else chosen.startHeld(served);
     }
@@ -86,27 +121,29 @@ export class Http2Pool<Target> {
   }
 
   /** `hasMore`: the rest of a body follows, which an instance that does not read it would let block others. */
-  #choose(hasMore: boolean): SharedConnection | GrapevineError {
+  #choose(hasMore: boolean, isHeadLarge: boolean): SharedConnection | GrapevineError {
     let blocked: SharedConnection | undefined;
     for (const connection of this.#connections) {
-      if (!connection.hasRoom) continue;
+      if (!connection.hasRoom || connection.hasLargeHeads !== isHeadLarge) continue;
       if (!connection.isBlocked && !(hasMore && connection.hasUpload)) return connection;
       blocked ??= connection;
     }
     const { size } = this.#connections;
     if (blocked !== undefined && size >= UNBLOCKED_MAX) return blocked;
-    if (size < CONNECTIONS_MAX) return this.#open();
+    if (size < CONNECTIONS_MAX) return this.#open(isHeadLarge);
     const message = `${CONNECTIONS_MAX} connections to ${this.name} are full`;
     return new GrapevineError("overloaded", message);
   }
 
-  #open(): SharedConnection | GrapevineError {
+  #open(hasLargeHeads: boolean): SharedConnection | GrapevineError {
     const { clock, flushSoon } = this.#options;
     const connection = new SharedConnection(this.name, Math.max(1, this.#streamsMax), {
       now: () => clock.now(),
       onSettled: (held) => this.#onSettled(connection, held),
+      onRecalled: (held) => this.#place(connection, held),
       onClosed: () => this.#connections.delete(connection),
     });
+    connection.hasLargeHeads = hasLargeHeads;
     try {
       connection.open(this.#options.dialer.dial(this.#target, connection), flushSoon);
     } catch (error) {
@@ -121,12 +158,14 @@ export class Http2Pool<Target> {
 interface ConnectionHome {
   readonly now: () => Millis;
   readonly onSettled: (held: readonly Http2Served[]) => void;
+  readonly onRecalled: (held: readonly Http2Served[]) => void;
   readonly onClosed: () => void;
 }
 
 class SharedConnection implements ConnHandler, ConnectionOwner {
   readonly openedAt: number;
   isConnected = false;
+  hasLargeHeads = false;
   readonly #name: string;
   readonly #home: ConnectionHome;
   readonly #served = new LinkedList<Http2Served>();
@@ -174,6 +213,10 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
     return this.#http2.isBlocked;
   }
 
+  get headerListBytesMax(): number {
+    return this.#http2.headerListBytesMax;
+  }
+
   get streamsMax(): number {
     return this.#http2.streamsMax;
   }
@@ -211,7 +254,13 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
   checkSilence(now: number, forMs: number): void {
     for (const served of this.#served.list()) {
       if (served.isUnread && now - served.movedAt > UNREAD_MS) served.endUnread();
-      if (served.hasHead || now - served.movedAt <= forMs) continue;
+      if (now - served.enteredAt > RECALL_MS) served.releaseCopy();
+      if (
+        (served.isPatient && this.#http2.isSettled) ||
+        served.hasHead ||
+        now - served.movedAt <= forMs
+      )
+        continue;
       const message = `${this.#name} was silent for ${forMs} ms before its response`;
       served.fail(new GrapevineError("idle_timeout", message));
     }
@@ -257,8 +306,10 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
     this.#home.onSettled(this.#held.splice(0));
   }
 
-  onGoAway(): void {
+  /** Servers end connections routinely, after some requests or some time. That is no failure of a request. */
+  onGoAway(lastStream: number): void {
     this.#isGoing = true;
+    this.#home.onRecalled(this.#served.list().filter((served) => served.recall(lastStream)));
   }
 
   onFault(message: string): void {

@@ -12,7 +12,9 @@ import {
   writeText,
 } from "../bytes/arena.ts";
 import { ByteQueue } from "../bytes/byte-queue.ts";
+import { Kept } from "../bytes/kept.ts";
 import { type Executed, GrapevineError, type RequestErrorCode } from "../errors.ts";
+import { InformationalRate, TOO_MANY_INFORMATIONAL } from "../http/answer-framing.ts";
 import { removeFields, section } from "../http/field-lines.ts";
 import { head, REFUSED } from "../http/head.ts";
 import { judgeCarriedTrailers, judgeResponse, judgeTrailers } from "../http/judge.ts";
@@ -40,6 +42,8 @@ import type { Visit } from "./gate.ts";
 const TEXT = SCRATCH + 256 * 1024;
 const VERSION = literal("HTTP/1.1 ");
 
+const RECALLS_MAX = 8;
+
 export class Http2Served implements StreamEnd, StreamHandler {
   readonly #stream: Stream;
   readonly #name: string;
@@ -59,6 +63,13 @@ export class Http2Served implements StreamEnd, StreamHandler {
   #end: Uint8Array | undefined;
   /** Response bytes that were received but not yet returned to the instance's window. */
   #heldBytes = 0;
+  /** The header block and the body, as long as they may have to be sent again on another connection. */
+  readonly #sent = new Kept();
+  #blockBytes = 0;
+  #recalls = 0;
+  #informed: InformationalRate | undefined;
+  /** Its caller decides how long to wait for the response. */
+  isPatient = false;
   #hasHead = false;
   #isOver = false;
   #hasReadEnough = false;
@@ -95,6 +106,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
     const isLast = isLastFrame(word);
     this.#open(connection, writeHead, isLast && at === end);
     if (at < end) this.#send(at, end, isLast);
+    else if (isLast) this.#end = NO_BYTES;
   }
 
   /** Keeps the same until `startHeld`. */
@@ -106,7 +118,10 @@ export class Http2Served implements StreamEnd, StreamHandler {
 
   startHeld(connection: Http2Connection): void {
     const held = this.#heldBlock;
-    if (held === undefined || this.#isOver) return;
+    if (held === undefined || this.#isOver) {
+      this.entry?.remove();
+      return;
+    }
     const isWhole = this.#unsent.length === 0 && this.#end?.length === 0;
     this.#heldBlock = undefined;
     this.#open(connection, (to) => writeBytes(held, to), isWhole);
@@ -116,7 +131,36 @@ export class Http2Served implements StreamEnd, StreamHandler {
   #open(connection: Http2Connection, write: (to: number) => number, isWhole: boolean): void {
     this.#connection = connection;
     this.#http2 = connection.open(this);
-    connection.writeHeaders(this.#http2, write, isWhole);
+    const writeAndKeep = (to: number) => {
+      this.#blockBytes = write(to) - to;
+      this.#sent.add(to, this.#blockBytes);
+      return to + this.#blockBytes;
+    };
+    connection.writeHeaders(this.#http2, writeAndKeep, isWhole);
+  }
+
+  /**
+   * Takes the request back if it follows the last stream that its connection serves. Returns true if it now waits for
+   * `startHeld`.
+   */
+  recall(lastStream: number): boolean {
+    if (this.#connection === undefined || this.#http2.id <= lastStream) return false;
+    if (!this.#sent.isWhole || this.#recalls === RECALLS_MAX) return false;
+    this.#recalls += 1;
+    this.#connection.forget(this.#http2);
+    this.#connection = undefined;
+    const rest = this.#unsent.take();
+    const body = SCRATCH + this.#blockBytes;
+    this.#unsent.add(body, this.#sent.writeTo(SCRATCH));
+    for (const chunk of rest) this.#unsent.adopt(chunk);
+    this.#heldBlock = memory.slice(SCRATCH, body);
+    this.#sent.clear();
+    return true;
+  }
+
+  /** The instance has accepted the request by now. */
+  releaseCopy(): void {
+    this.#sent.drop();
   }
 
   onFrame(stream: Stream, word: number, at: number, end: number): void {
@@ -162,6 +206,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
       const stop = this.#unsent.peek();
       const isLast = this.#unsent.length === stop - SCRATCH && this.#end?.length === 0;
       const next = connection.writeData(this.#http2, SCRATCH, stop, isLast);
+      this.#sent.add(SCRATCH, next - SCRATCH);
       this.#unsent.drop(next - SCRATCH);
       if (next < stop) return;
     }
@@ -180,6 +225,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
       this.#onTrailers(isLast);
       return;
     }
+    this.releaseCopy();
     const { status, lines, linesEnd, fault } = block;
     let to = writeLiteral(VERSION, TEXT);
     to = writeText(" \r\n", copyRange(status.at, status.end, to));
@@ -194,7 +240,9 @@ export class Http2Served implements StreamEnd, StreamHandler {
     const headEnd = endLine(head.end);
     this.movedAt = this.#clock.now();
     if (head.status < 200) {
-      stream.send(INFORM, headEnd, 0);
+      this.#informed ??= new InformationalRate();
+      if (this.#informed.admits(this.movedAt)) stream.send(INFORM, headEnd, 0);
+      else this.#blame("upstream_invalid", `sent ${TOO_MANY_INFORMATIONAL}`);
       return;
     }
     this.#hasHead = true;
@@ -226,14 +274,10 @@ export class Http2Served implements StreamEnd, StreamHandler {
       this.#endRequest();
       return;
     }
-    // Node's server turns requests away with the second code, before it looks at them.
-    const isRefused = code === CODE.refusedStream || (code === CODE.calmDown && !this.#hasHead);
-    const how = isRefused ? "refused the request" : `reset the stream (${code})`;
-    this.#blame(
-      isRefused ? "upstream_refused" : "upstream_reset",
-      how,
-      isRefused ? "no" : "unknown",
-    );
+    // No other code promises that the request has not run.
+    if (code === CODE.refusedStream && !this.#hasHead)
+      this.#blame("upstream_refused", "refused the request", "no");
+    else this.#blame("upstream_reset", `reset the stream (${code})`);
   }
 
   /** Gives up the rest of a request that was answered long ago and is not being read. */
@@ -270,6 +314,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
     if (isLast) this.#end = NO_BYTES;
     const connection = this.#unsent.length === 0 ? this.#connection : undefined;
     const next = connection?.writeData(this.#http2, at, end, isLast) ?? at;
+    this.#sent.add(at, next - at);
     if (next < end) this.#unsent.add(next, end);
     this.#stream.take(end - at, next === end);
     this.#leave();
@@ -290,6 +335,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
   #finish(error?: GrapevineError): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    this.releaseCopy();
     if (error === undefined) this.#leave();
     else this.entry?.remove();
     this.#visit.end(error);

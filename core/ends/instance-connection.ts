@@ -5,7 +5,12 @@
  */
 import { endLine } from "../bytes/arena.ts";
 import { GrapevineError, isRequestErrorCode, type RequestErrorCode } from "../errors.ts";
-import { answerBodyKind, INFORMATIONAL_MAX, keepAliveMs } from "../http/answer-framing.ts";
+import {
+  answerBodyKind,
+  InformationalRate,
+  keepAliveMs,
+  TOO_MANY_INFORMATIONAL,
+} from "../http/answer-framing.ts";
 import { BODY_NONE, BODY_TUNNEL, BODY_UNTIL_CLOSE, BodyReader } from "../http/body.ts";
 import { head, MORE, REFUSED } from "../http/head.ts";
 import { judgeResponse } from "../http/judge.ts";
@@ -46,8 +51,7 @@ export class InstanceConnection implements ConnHandler, Server {
   /** The response is complete, but not the request, which the server may read on. */
   #isAnswered = false;
   #isKeptAlive = false;
-  #informed = 0;
-  #informedSince = 0;
+  #informed: InformationalRate | undefined;
 
   constructor(pool: ConnectionPool) {
     this.#pool = pool;
@@ -59,7 +63,7 @@ export class InstanceConnection implements ConnHandler, Server {
     this.served = served;
     this.#isReused = isReused;
     this.#hasBytes = this.hasHead = this.#isAnswered = false;
-    this.#informed = 0;
+    this.#informed = undefined;
   }
 
   abandon(): void {
@@ -201,14 +205,8 @@ export class InstanceConnection implements ConnHandler, Server {
   }
 
   #inform({ stream }: ServedRequest, next: number): number {
-    const now = this.#pool.now();
-    if (now - this.#informedSince >= 1_000) {
-      this.#informedSince = now;
-      this.#informed = 0;
-    }
-    this.#informed += 1;
-    if (this.#informed > INFORMATIONAL_MAX)
-      return refuse(`more than ${INFORMATIONAL_MAX} 1xx responses in a second`);
+    this.#informed ??= new InformationalRate();
+    if (!this.#informed.admits(this.#pool.now())) return refuse(TOO_MANY_INFORMATIONAL);
     stream.send(INFORM, endLine(head.end), 0);
     return next;
   }

@@ -125,7 +125,11 @@ export class InstancePool<Target> implements ConnectionPool {
       if (now - connection.idleSince > this.#reuseMs(connection)) connection.abandon();
     } else if (served.stream.hasSentEnd) {
       if (now - served.movedAt > HALF_OPEN_IDLE_MS) connection.expire();
-    } else if (!connection.hasHead && now - served.movedAt > responseHeadIdleMs) {
+    } else if (
+      !connection.hasHead &&
+      !served.isPatient &&
+      now - served.movedAt > responseHeadIdleMs
+    ) {
       const message = `${this.name} was silent for ${responseHeadIdleMs} ms before its response`;
       connection.break("idle_timeout", message);
     }

@@ -53,6 +53,8 @@ export class ServedRequest implements StreamEnd {
    * bypass the checks of agents, and could contain the identity of another caller.
    */
   isTlsOnly = false;
+  /** Its caller decides how long to wait for the response. */
+  isPatient = false;
   server: Server | undefined;
   /** When bytes were last transferred. */
   movedAt = 0;

@@ -83,7 +83,9 @@ export class Serving<Instance extends LocalInstance, Target> {
       stream.reset(new GrapevineError("bad_request", "a malformed opening"));
       return;
     }
-    const place = this.#find(stream.carrier.peer, isTunnel, readOpening(at, start));
+    const opening = readOpening(at, start);
+    const hasDeadline = opening.deadlineLeftMs !== undefined;
+    const place = this.#find(stream.carrier.peer, isTunnel, opening);
     const body =
       isTunnel || place instanceof GrapevineError
         ? start
@@ -100,7 +102,14 @@ export class Serving<Instance extends LocalInstance, Target> {
     }
     stream.pacer = visit.pacer;
     if (!isTunnel && (place.isHttp2 || isGrpc())) {
-      this.#http2PoolOf(place.target).start(stream, word, body, end, visit);
+      this.#http2PoolOf(place.target).start(
+        stream,
+        word,
+        body,
+        end,
+        visit,
+        hasDeadline || head.isGrpc,
+      );
     } else {
       const isOutside = place.instance === undefined;
       const staysOpen = isTunnel || head.upgrade !== 0;
@@ -109,6 +118,7 @@ export class Serving<Instance extends LocalInstance, Target> {
         : undefined;
       const { clock } = this.#options;
       const served = new ServedRequest(stream, word, clock, connection ?? visit, isOutside);
+      served.isPatient = hasDeadline;
       served.isTlsOnly = isTunnel && !place.isOutside && place.instance?.protocol !== "tcp";
       if (connection !== undefined) connection.abort = (error) => served.abort(error);
       const stop = served.encode(word, body, end);

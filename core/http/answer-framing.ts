@@ -7,6 +7,22 @@ import { SWITCHING_PROTOCOLS } from "./message.ts";
 
 /** 1xx responses per second: enough to report progress. */
 export const INFORMATIONAL_MAX = 32;
+export const TOO_MANY_INFORMATIONAL = `more than ${INFORMATIONAL_MAX} 1xx responses in a second`;
+
+/** Counts the 1xx responses to a request. They need no credit, so nothing else keeps them from filling a link. */
+export class InformationalRate {
+  #count = 0;
+  #since = Number.NEGATIVE_INFINITY;
+
+  admits(now: number): boolean {
+    if (now - this.#since >= 1_000) {
+      this.#since = now;
+      this.#count = 0;
+    }
+    this.#count += 1;
+    return this.#count <= INFORMATIONAL_MAX;
+  }
+}
 
 /**
  * Whether to forward the 1xx head to a client. Heads need no credit, so they would pile up for one that does not read.

@@ -34,8 +34,8 @@ import { PeerBudget } from "./peer-budget.ts";
 export interface ConnectionOwner {
   /** The peer has sent the head of a request. */
   onRequest(stream: Http2Stream, isLast: boolean): void;
-  /** The peer accepts no new streams. */
-  onGoAway(): void;
+  /** The peer accepts no streams after this one. */
+  onGoAway(lastStream: number): void;
   /** The server has announced how many streams it accepts. */
   onSettings?(): void;
   /** The client has had its turn, or has exceeded a budget. `read` continues after `resume`. */
@@ -84,6 +84,8 @@ export interface Http2Options {
 }
 
 export class Http2Connection {
+  /** As announced by the peer. */
+  headerListBytesMax = Number.POSITIVE_INFINITY;
   readonly #conn: Conn;
   readonly #owner: ConnectionOwner;
   readonly #options: Http2Options;
@@ -225,6 +227,11 @@ export class Http2Connection {
     this.#ownResets += 1;
     this.#ended.addReset(stream.id);
     this.#writer.reset(stream.id, code);
+  }
+
+  /** Drops a stream that the peer ignores; its handler is not called again. */
+  forget(stream: Http2Stream): void {
+    this.#streams.delete(stream.id);
   }
 
   /** Like `reset`, for a fault of the peer. Otherwise a client could evade its limit by provoking resets. */
@@ -480,7 +487,10 @@ export class Http2Connection {
     }
     const bytes = Buffer.concat([before?.bytes ?? Buffer.alloc(0), memory.subarray(at, end)]);
     const all = before?.flags ?? flags;
-    if (bytes.length > BLOCK_BYTES_MAX || this.#isNuisance()) {
+    // Clients split a block only because a frame is full.
+    const isShort = (flags & END_HEADERS) === 0 && end - at < FRAME_BYTES_MAX / 2;
+    if (isShort && this.#isNuisance()) return;
+    if (bytes.length > BLOCK_BYTES_MAX) {
       this.#fail(CODE.calmDown, `a header block of more than ${BLOCK_BYTES_MAX} bytes`);
     } else if ((flags & END_HEADERS) === 0) this.#partial = { stream: id, flags: all, bytes };
     else {
@@ -562,6 +572,9 @@ export class Http2Connection {
       case SETTING.streamsMax:
         this.#peerStreamsMax = Math.min(STREAMS_MAX, value);
         return;
+      case SETTING.headerListBytesMax:
+        this.headerListBytesMax = value;
+        return;
       case SETTING.frameBytesMax:
         if (value < FRAME_BYTES_MAX || value >= 2 ** 24) {
           this.#fail(CODE.protocol, "a MAX_FRAME_SIZE that is out of range");
@@ -575,7 +588,7 @@ export class Http2Connection {
 
   /** Ends this side's requests that the peer has not processed as refused. */
   #readGoAway(lastStream: number): void {
-    this.#owner.onGoAway();
+    this.#owner.onGoAway(lastStream);
     if (this.#options.isServer) return;
     for (const { id } of this.#streams.list()) {
       if (id > lastStream) this.#close(id, CODE.refusedStream);

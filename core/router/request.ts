@@ -90,6 +90,8 @@ export class Request implements StreamEnd, CarrierWaiter {
   /** The next attempt, after its delay. */
   #timer: Timer | undefined;
   #isTunnel: boolean;
+  /** A gRPC call that watches for changes gets no response head until the first one. Its client can cancel it. */
+  #isPatient = false;
   #isPermitForwarded = false;
   #isHeadForwarded = false;
   #isDone = false;
@@ -132,6 +134,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   begin(at: number, end: number): number {
     let next = at;
     const isCopy = this.#front.isMirror === true;
+    this.#isPatient = !this.#isTunnel && head.isGrpc && !isCopy;
     const answer = isCopy ? undefined : this.#applyRoutes();
     const { destination } = this.#routes;
     this.#attempts.balanceBy(this.#routes.readKey(this.#front));
@@ -247,6 +250,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     if (attempt === undefined || this.#isHeadForwarded) return;
     if (now - attempt.startedAt >= this.#attempts.hedgeAfterMs) this.#hedge(attempt, now);
     if (silentMs < RESPONSE_HEAD_IDLE_MS + RESPONSE_HEAD_SLACK_MS) return;
+    if (this.#isPatient || this.#deadlineAt !== undefined || attempt.deadline !== undefined) return;
     const seconds = Math.round(silentMs / 1000);
     const what = `${this.#nameOfTarget()} sent no response head in ${seconds} s of silence`;
     const error = new GrapevineError("idle_timeout", what);
@@ -445,7 +449,9 @@ export class Request implements StreamEnd, CarrierWaiter {
     return {
       idHigh: halfOfId(this.id, 0),
       idLow: halfOfId(this.id, 8),
-      deadlineLeftMs: hasDeadline ? this.#deadlineLeft(this.#now()) : undefined,
+      deadlineLeftMs: hasDeadline
+        ? this.#deadlineLeft(this.#now())
+        : this.#routes.limits.attemptMs || undefined,
       port: destination.port,
       name,
     };

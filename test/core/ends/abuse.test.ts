@@ -149,3 +149,28 @@ it("a refused client may finish a slow upload before it reads the error, but not
   upload(60);
   expect(mesh.clients.size).toBe(0);
 });
+
+it("heads that need a second frame are no flood", () => {
+  const mesh = http2Mesh(() => {});
+  const { client, received } = connect(mesh);
+  const block = Buffer.from(
+    `\x83\x86\x84\x01\x06x.mesh\0\x01a\x7f\x80\x80\x01${"a".repeat(127 + 16_384)}`,
+    "latin1",
+  );
+  for (let stream = 1; stream < 2_400; stream += 2) {
+    client.send(FRAME.headers, END_STREAM, stream, block.subarray(0, 16_384));
+    client.send(FRAME.continuation, END_HEADERS, stream, block.subarray(16_384));
+  }
+  mesh.world.run(1);
+  expect(received(FRAME.goAway)).toEqual([]);
+});
+
+// In quadratic time, these would take minutes.
+it.each(["Connection", "TE", "Expect"])("a long run of spaces in %s is read quickly", (name) => {
+  const mesh = http2Mesh(() => {});
+  const socket = mesh.http();
+  for (let at = 0; at < 20; at += 1)
+    socket.write(`GET / HTTP/1.1\r\nHost: x.mesh\r\n${name}: a${" ".repeat(64_000)}b\r\n\r\n`);
+  mesh.world.run(100);
+  expect(mesh.records).toHaveLength(20);
+});

@@ -212,7 +212,7 @@ it("a connection that turns a request away is not used again", () => {
     } else if (isLast) instance.answer(stream);
   });
   for (let round = 0; round < 10; round += 1) {
-    const answer = ask("POST /", "body");
+    const answer = ask("PUT /", "body");
     mesh.world.run(50);
     expect(answer.text).toContain("fine");
   }
@@ -233,4 +233,86 @@ it("an upload may last longer than an instance may be silent", () => {
   }
   mesh.world.run(100);
   expect(text).toContain("fine");
+});
+
+it("a POST that is reset with ENHANCE_YOUR_CALM may have run, and is not retried", () => {
+  const { mesh, instances, ask } = meshOf(100, ({ peer }, stream) =>
+    peer.send(FRAME.reset, 0, stream, u32(CODE.calmDown)),
+  );
+  ask("POST /");
+  mesh.world.run(1_000);
+  expect(instances.flatMap(({ heads }) => heads)).toHaveLength(1);
+  expect(mesh.records).toMatchObject([{ executed: "unknown" }]);
+});
+
+it.each([
+  [undefined, 10_000],
+  [2_000, 3_000],
+])(
+  "a head for which the instance closes its connection costs no others theirs (limit %s)",
+  (limit, bytes) => {
+    const { mesh, instances, ask } = meshOf(100, (instance, stream, head) => {
+      if (head.length > bytes) instance.peer.send(FRAME.window, 0, 0, u32(0));
+      else mesh.world.after(500, () => instance.answer(stream));
+    });
+    const others = Array.from({ length: 10 }, () => ask("POST /"));
+    mesh.world.run(100);
+    if (limit !== undefined)
+      for (const { peer } of instances) peer.settings(SETTING.headerListBytesMax, limit);
+    mesh.world.run(100);
+    ask("POST /", "", `cookie: ${"x".repeat(bytes)}\r\n`);
+    mesh.world.run(1_000);
+    for (const { text } of others) expect(text).toContain("fine");
+  },
+);
+
+it("a flood of 1xx responses fails its request", () => {
+  const { mesh, ask } = meshOf(100, ({ peer }, stream) => {
+    for (let at = 0; at < 1_000; at += 1)
+      peer.send(FRAME.headers, END_HEADERS, stream, Buffer.from("\x08\x03103"));
+  });
+  ask("POST /");
+  mesh.world.run(1_000);
+  expect(mesh.records).toMatchObject([{ error: "upstream_invalid" }]);
+});
+
+it.each([0, 10, LARGE_BYTES])(
+  "a request of %i bytes that crosses a GOAWAY moves to another connection",
+  (bytes) => {
+    let connections = 0;
+    let received = "";
+    const mesh = new Mesh(8, { "default/web": "h2c" }, (socket) => {
+      connections += 1;
+      const isGoing = connections <= 3;
+      const peer: Http2Peer = new Http2Peer(socket, true, ({ type, flags, stream, payload }) => {
+        if (isGoing && type === FRAME.headers)
+          mesh.world.after(50, () => peer.send(FRAME.goAway, 0, 0, Buffer.alloc(8)));
+        if (isGoing || stream === 0) return;
+        if (type === FRAME.data) received += payload;
+        for (const id of [0, stream]) peer.send(FRAME.window, 0, id, u32(payload.length + 1));
+        if ((flags & END_STREAM) !== 0)
+          peer.send(FRAME.headers, END_HEADERS | END_STREAM, stream, STATUS_200);
+      });
+      peer.settings();
+    });
+    const body = String(Buffer.alloc(bytes, "a body "));
+    mesh
+      .http()
+      .write(`POST / HTTP/1.1\r\nHost: web.mesh\r\nContent-Length: ${bytes}\r\n\r\n${body}`);
+    mesh.world.run(900);
+    expect(mesh.records).toMatchObject([{ status: 200, attempts: [{ number: 1 }] }]);
+    expect(received === body).toBe(true);
+  },
+);
+
+it.each([
+  ["application/grpc", 200],
+  ["text/plain", 504],
+])("two minutes of silence before the response to %s end with %i", (type, status) => {
+  const { mesh, ask } = meshOf(100, (instance, stream) =>
+    mesh.world.after(120_000, () => instance.answer(stream)),
+  );
+  ask("POST /", "", `content-type: ${type}\r\n`);
+  mesh.world.run(130_000);
+  expect(mesh.records).toMatchObject([{ status }]);
 });

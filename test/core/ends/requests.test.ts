@@ -160,6 +160,19 @@ it("a route's limit for an attempt covers the whole response", () => {
   expect(mesh.records.at(-1)?.error).toBe("deadline_exceeded");
 });
 
+it.each([
+  [120_000, 0],
+  [0, 120_000],
+])("a route's timeouts (%i, %i ms) replace the limit on silence", (requestMs, attemptMs) => {
+  const routes = routesTo({ limits: { requestMs, attemptMs, retry: undefined } });
+  const answer = (socket: PlainSocket) =>
+    mesh.world.after(100_000, () => socket.write("HTTP/1.1 204 \r\n\r\n"));
+  const mesh: Mesh = new Mesh(1, { "default/web": "http" }, answer, [], undefined, routes);
+  mesh.http().write("POST / HTTP/1.1\r\nHost: web.mesh\r\n\r\n");
+  mesh.world.run(110_000);
+  expect(mesh.records).toMatchObject([{ status: 204 }]);
+});
+
 it("a mirror gets the whole request, even if its original is answered early", () => {
   const mirrors = [{ service: "default/copy", port: 80 }];
   const bytes = { web: 0, copy: 0 };
