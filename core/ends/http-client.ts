@@ -124,6 +124,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
   }
 
   onSweep(now: number): void {
+    if (this.#isBackedUp) return;
     if (this.#deadline === SINCE_NOW) this.#deadline = now + this.#context.limits.idleTimeoutMs;
     const isHalfOpen = this.#tunnel?.hasAnswerEnd === true;
     if (isHalfOpen && this.#deadline === Number.POSITIVE_INFINITY) this.#wait(HALF_OPEN_TUNNEL_MS);
@@ -179,6 +180,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
 
   onDrain(): void {
     if (this.#isBackedUp) this.#conn.resume();
+    if (this.#isBackedUp && this.#phase === "ready") this.#deadline = SINCE_NOW;
     this.#isBackedUp = false;
     this.#http2?.onDrain();
     this.#request?.take(0, true);

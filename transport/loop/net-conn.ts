@@ -315,6 +315,8 @@ class NetConn implements Conn, Watched {
     this.#isEnding = true;
     this.#sendBacklog();
     this.#socket?.end();
+    // From now on, callers ask whether closing would lose anything.
+    if (this.#writeError === undefined) this.queuedBytes = this.#socket?.writableLength ?? 0;
   }
 
   close(): void {

@@ -1,6 +1,6 @@
 /**
  * Tests periodically whether the state can be written, so that a full or hanging disk is noticed before data is lost.
- * While all is well it writes a plain file, because writing the database would keep that thread running.
+ * While all is well it mostly writes a plain file, because writing the database would keep that thread running.
  */
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,12 +12,15 @@ const FILE_BYTES = 4_096;
 const QUERY = "INSERT INTO facts VALUES ('written', 1) ON CONFLICT DO UPDATE SET value = value + 1";
 /** A disk that takes longer for a write is reported as a fault. */
 const WRITE_MS_MAX = 10_000;
+/** Some faults affect only the database. */
+const CHECKS_PER_QUERY = 60;
 
 export class WriteCheck {
   readonly #file: string;
   readonly #writer: Writer;
   readonly #timer: NodeJS.Timeout;
   #running: { readonly since: number; readonly done: Promise<void> } | undefined;
+  #checks = 0;
   #isSuspect = false;
   #failure: string | undefined;
 
@@ -47,8 +50,10 @@ export class WriteCheck {
   }
 
   async #check(): Promise<void> {
+    this.#checks += 1;
+    const isDue = this.#isSuspect || this.#checks % CHECKS_PER_QUERY === 0;
     try {
-      if (this.#isSuspect || !(await this.#canWriteFile())) {
+      if (isDue || !(await this.#canWriteFile())) {
         await this.#writer.write([{ query: QUERY, values: [] }], false);
         this.#isSuspect = false;
       }

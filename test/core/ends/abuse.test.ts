@@ -127,6 +127,11 @@ it.each([1, 2])("requests wait while their HTTP/%i client reads no responses", (
     mesh.world.run(20);
   }
   expect(mesh.records.length).toBeLessThan(100);
+  // It is not idle: its requests are waiting.
+  for (let second = 0; second < 200; second += 1) {
+    mesh.world.run(1_000);
+    for (const each of mesh.clients) each.onSweep(mesh.world.now());
+  }
   if (client === undefined) socket.end();
   socket.resume();
   mesh.world.run(5_000);

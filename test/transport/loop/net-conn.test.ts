@@ -24,6 +24,19 @@ const ignore: ConnHandler = {
   onClose() {},
 };
 
+/** A connection whose peer reads nothing until it is resumed. */
+async function dialPaused() {
+  const server = net.createServer({ pauseOnConnect: true });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  let near!: net.Socket;
+  const conn = dialConn((own) => {
+    near = net.connect({ port: portOf(server), host: "127.0.0.1", ...own });
+    return near;
+  }, ignore);
+  const [[far]] = await Promise.all([once(server, "connection"), once(near, "connect")]);
+  return { server, conn, near, far: far as net.Socket };
+}
+
 afterEach(async () => {
   await openDataLoop("net");
 });
@@ -252,15 +265,7 @@ it.each([
   ["close", true],
   ["reset", true],
 ] as const)("output that %s discards never looks complete (ended: %s)", async (how, isEnded) => {
-  const server = net.createServer({ pauseOnConnect: true });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const port = portOf(server);
-  let near!: net.Socket;
-  const conn = dialConn((own) => {
-    near = net.connect({ port, host: "127.0.0.1", ...own });
-    return near;
-  }, ignore);
-  const [[far]] = await Promise.all([once(server, "connection"), once(near, "connect")]);
+  const { server, conn, near, far } = await dialPaused();
   while (conn.queuedBytes === 0) conn.write(SCRATCH, SCRATCH_BYTES);
   vi.useFakeTimers({ toFake: ["setTimeout"] });
   if (isEnded) conn.end();
@@ -284,14 +289,7 @@ it.each([
   "tiny writes are merged, and keep their order (%s, behind %i MiB)",
   async (loop, longWrites) => {
     await openDataLoop(loop);
-    const server = net.createServer({ pauseOnConnect: true });
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    let near!: net.Socket;
-    const conn = dialConn((own) => {
-      near = net.connect({ port: portOf(server), host: "127.0.0.1", ...own });
-      return near;
-    }, ignore);
-    const [[far]] = await Promise.all([once(server, "connection"), once(near, "connect")]);
+    const { server, conn, near, far } = await dialPaused();
     const spies = [vi.spyOn(near, "write"), vi.spyOn(Epoll.prototype, "write")];
     for (let at = 0; at < longWrites; at += 1) conn.write(SCRATCH, SCRATCH_BYTES);
     let expected = "";
@@ -315,3 +313,14 @@ it.each([
     server.close();
   },
 );
+
+it("after the end, even a few bytes that the kernel has not accepted count as queued", async () => {
+  const { server, conn, near, far } = await dialPaused();
+  while (near.writableLength === 0) conn.write(SCRATCH, 5_000);
+  conn.end();
+  expect(conn.queuedBytes).toBeGreaterThan(0);
+  far.resume();
+  await eventually(() => conn.queuedBytes === 0, 5_000);
+  conn.close();
+  server.close();
+});

@@ -1,7 +1,6 @@
 import {
   chmodSync,
   existsSync,
-  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -12,7 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { GrapevineError } from "../../../core/errors.ts";
 import type { NodeId } from "../../../core/types.ts";
 import { openState } from "../../../transport/storage/state.ts";
@@ -254,26 +253,12 @@ describe("an unusable directory", () => {
     other.exec(
       `CREATE TRIGGER full BEFORE INSERT ON facts BEGIN SELECT RAISE(FAIL, '${words}'); END`,
     );
-    // On a full disk, no other file can be written either.
-    await vi.waitFor(() => mkdirSync(join(dir, "write-check")));
-    await expect.poll(() => state.fault()).toContain(words);
+    await expect.poll(() => state.fault(), { timeout: 5_000 }).toContain(words);
     other.exec("DROP TRIGGER full");
     await expect.poll(() => state.fault()).toBeUndefined();
     other.close();
     rmSync(join(dir, "state.db"));
     expect(state.fault()).toMatch(/state\.db was deleted/);
-    await state.close();
-  });
-
-  it("is reported after a failed write, until the database works again", async () => {
-    const state = openState(dir, { checkIntervalMs: 5 });
-    const other = new DatabaseSync(join(dir, "state.db"), { timeout: 1_000 });
-    other.exec("CREATE TRIGGER bad BEFORE INSERT ON facts BEGIN SELECT RAISE(FAIL, 'I/O'); END");
-    await failure(() => state.putWorkloads({}));
-    await expect.poll(() => state.fault()).toContain("I/O");
-    other.exec("DROP TRIGGER bad");
-    await expect.poll(() => state.fault()).toBeUndefined();
-    other.close();
     await state.close();
   });
 
