@@ -11,6 +11,8 @@ export const RETRYABLE_BODY_BYTES_MAX = 64 * 1024;
 export const MIRROR_BYTES_MAX = 1024 * 1024;
 /** Request line and header section together; what nginx and HAProxy accept, with room for cookies. */
 export const HEAD_BYTES_MAX = 64 * 1024;
+/** Of Connection, TE and Expect together. They are costly to parse, and an incomplete head is parsed after each read. */
+export const OPTION_BYTES_MAX = 1024;
 /** What agents and routes may add to a head, which must still fit into a frame. */
 export const ADDED_HEAD_BYTES_MAX = 16 * 1024;
 /** Header fields in one section; limits the work that one head can cause. */

@@ -25,6 +25,8 @@ const UNBLOCKED_MAX = 32;
 const UPLOAD_MS = 50;
 /** For the rest of a request that was answered early. */
 const UNREAD_MS = 60_000;
+/** For the first frame of an instance, as in gRPC's own clients. */
+const SETTINGS_MS = 20_000;
 /** A GOAWAY that has crossed a request arrives well within this time. */
 const RECALL_MS = 2_000;
 /**
@@ -114,6 +116,9 @@ export class Http2Pool<Target> {
     for (const connection of [...this.#connections]) {
       if (!connection.isConnected && now - connection.openedAt > connectTimeoutMs) {
         const message = `${this.name} did not accept a connection within ${connectTimeoutMs} ms`;
+        connection.end(new GrapevineError("upstream_refused", message));
+      } else if (!connection.isSettled && now - connection.openedAt > SETTINGS_MS) {
+        const message = `${this.name} did not begin to speak HTTP/2 within ${SETTINGS_MS} ms`;
         connection.end(new GrapevineError("upstream_refused", message));
       } else if (connection.isUnused(now, idleMsMax)) connection.end(undefined);
       else connection.checkSilence(now, responseHeadIdleMs);
@@ -217,6 +222,10 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
     return this.#http2.headerListBytesMax;
   }
 
+  get isSettled(): boolean {
+    return this.#http2.isSettled;
+  }
+
   get streamsMax(): number {
     return this.#http2.streamsMax;
   }
@@ -255,12 +264,7 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
     for (const served of this.#served.list()) {
       if (served.isUnread && now - served.movedAt > UNREAD_MS) served.endUnread();
       if (now - served.enteredAt > RECALL_MS) served.releaseCopy();
-      if (
-        (served.isPatient && this.#http2.isSettled) ||
-        served.hasHead ||
-        now - served.movedAt <= forMs
-      )
-        continue;
+      if (served.isPatient || served.hasHead || now - served.movedAt <= forMs) continue;
       const message = `${this.#name} was silent for ${forMs} ms before its response`;
       served.fail(new GrapevineError("idle_timeout", message));
     }

@@ -12,7 +12,6 @@ import {
   writeText,
 } from "../bytes/arena.ts";
 import { ByteQueue } from "../bytes/byte-queue.ts";
-import { Kept } from "../bytes/kept.ts";
 import { type Executed, GrapevineError, type RequestErrorCode } from "../errors.ts";
 import { InformationalRate, TOO_MANY_INFORMATIONAL } from "../http/answer-framing.ts";
 import { removeFields, section } from "../http/field-lines.ts";
@@ -38,6 +37,7 @@ import {
 import type { Stream, StreamEnd } from "../stream/stream.ts";
 import { ChunkWriter } from "./chunk-writer.ts";
 import type { Visit } from "./gate.ts";
+import { RequestCopy } from "./request-copy.ts";
 
 const TEXT = SCRATCH + 256 * 1024;
 const VERSION = literal("HTTP/1.1 ");
@@ -64,7 +64,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
   /** Response bytes that were received but not yet returned to the instance's window. */
   #heldBytes = 0;
   /** The header block and the body, as long as they may have to be sent again on another connection. */
-  readonly #sent = new Kept();
+  readonly #sent = new RequestCopy();
   #blockBytes = 0;
   #recalls = 0;
   #informed: InformationalRate | undefined;
@@ -239,6 +239,10 @@ export class Http2Served implements StreamEnd, StreamHandler {
     }
     const headEnd = endLine(head.end);
     this.movedAt = this.#clock.now();
+    if (head.status < 200 && isLast) {
+      this.#blame("upstream_invalid", "ended the stream with a 1xx response");
+      return;
+    }
     if (head.status < 200) {
       this.#informed ??= new InformationalRate();
       if (this.#informed.admits(this.movedAt)) stream.send(INFORM, headEnd, 0);
@@ -337,7 +341,12 @@ export class Http2Served implements StreamEnd, StreamHandler {
     this.#isOver = true;
     this.releaseCopy();
     if (error === undefined) this.#leave();
-    else this.entry?.remove();
+    else {
+      this.entry?.remove();
+      // Its connection may still list it as held.
+      this.#unsent.clear();
+      this.#heldBlock = undefined;
+    }
     this.#visit.end(error);
   }
 }

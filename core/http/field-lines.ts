@@ -11,7 +11,7 @@ import {
   readText,
   writeText,
 } from "../bytes/arena.ts";
-import { HEADER_FIELDS_MAX } from "../limits.ts";
+import { HEADER_FIELDS_MAX, OPTION_BYTES_MAX } from "../limits.ts";
 import { isTraceparent } from "../trace.ts";
 import {
   bad,
@@ -26,6 +26,8 @@ import {
   unfinished,
   VALUE,
 } from "./head.ts";
+
+const TOO_MANY_OPTIONS = `more than ${OPTION_BYTES_MAX} bytes in Connection, TE and Expect`;
 
 /** Can only be evaluated once all fields have been read. */
 export const section = {
@@ -42,6 +44,8 @@ export const section = {
   hasLengthOrHost: false,
   /** The number of digits in Content-Length. */
   lengthDigits: 0,
+  /** Of the fields that were split into options. */
+  optionBytes: 0,
 };
 
 /** Copies the field lines up to the empty line. `first`: where the section began. */
@@ -96,6 +100,7 @@ export function judgeFields(
     }
     to = takeField(line, colon, at, start, to + 2);
     if (to < 0) return to;
+    if (section.optionBytes > OPTION_BYTES_MAX) return refuse("header_too_large", TOO_MANY_OPTIONS);
     at += 2;
   }
 }
@@ -107,7 +112,7 @@ function resetFields(): void {
   head.upgrade = head.upgradeEnd = head.traceparent = 0;
   head.credentials = 0;
   head.key = head.keyEnd = head.keepAlive = head.keepAliveEnd = 0;
-  section.count = section.hosts = 0;
+  section.count = section.hosts = section.optionBytes = 0;
   section.hasClose = section.hasKeepAlive = section.hasUpgrade = section.hasH2c = false;
   section.hasNominated = section.hasBadTrace = section.hasLengthOrHost = false;
   if (nominated.length > 0) nominated = [];
@@ -228,6 +233,8 @@ export function trimBlanks(from: number, end: number): number {
 
 /** The value after the colon in lower case, for the few fields whose words matter. */
 function lowerValue(colon: number, stop: number): string {
+  section.optionBytes += stop - colon;
+  if (section.optionBytes > OPTION_BYTES_MAX) return "";
   const from = skipBlanks(colon + 1);
   return readText(from, trimBlanks(from, stop)).toLowerCase();
 }

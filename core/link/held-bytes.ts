@@ -39,6 +39,15 @@ export class HeldBytes {
     return new GrapevineError("overloaded", `the agent holds ${what} already`);
   }
 
+  /** Bodies of admitted requests keep arriving. Returns an error once twice a limit is held. */
+  excess(peer: NodeId): GrapevineError | undefined {
+    const { heldBytesMax, heldBytesPerPeerMax } = this.#config;
+    const ofPeer = this.#byPeer.get(peer) ?? 0;
+    if (ofPeer <= 2 * heldBytesPerPeerMax && this.#total <= 2 * heldBytesMax) return undefined;
+    const message = `the upload was aborted: the agent holds ${this.#total} bytes that instances have not read`;
+    return new GrapevineError("upstream_reset", message);
+  }
+
   /** `bytes` is negative when memory is released. */
   add(peer: NodeId, bytes: number): void {
     const ofPeer = (this.#byPeer.get(peer) ?? 0) + bytes;

@@ -65,6 +65,10 @@ export class LinkCarrier extends Carrier {
     if (stream.isServed) this.#host.held.add(this.peer, bytes);
   }
 
+  override excess(stream: Stream): GrapevineError | undefined {
+    return stream.isServed ? this.#host.held.excess(this.peer) : undefined;
+  }
+
   override takeFromPool(wanted: number): number {
     return this.#host.takeFromPool(wanted);
   }

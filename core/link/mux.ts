@@ -157,8 +157,9 @@ export class Mux implements FrameSink, CarrierHost {
     if (this.carrier.askedSize >= streamsMax) {
       return this.#overloaded(`${streamsMax} streams are open, the peer's limit`);
     }
-    if (this.#isCongested) return this.#overloaded("the peer does not read");
-    return undefined;
+    // Heads do not wait for room, so they count as well.
+    const isCongested = this.#outbox.queuedBytes > this.config.queuedBytesMax;
+    return isCongested ? this.#overloaded("the peer does not read") : undefined;
   }
 
   /** Queues a call, or returns why that is impossible. `deadlineMs`: the time left. */

@@ -10,7 +10,16 @@ import { GrapevineError } from "../errors.ts";
 import { IdTable } from "../id-table.ts";
 import { HEAD_BYTES_MAX, RETRYABLE_BODY_BYTES_MAX } from "../limits.ts";
 import type { NodeId } from "../types.ts";
-import { closeFrame, FLAG_BACK, FLAG_END, FRAME_HEADER_BYTES, KIND_MASK, OPEN } from "./frames.ts";
+import {
+  closeFrame,
+  DATA,
+  FLAG_BACK,
+  FLAG_END,
+  FLAG_TRAILERS,
+  FRAME_HEADER_BYTES,
+  KIND_MASK,
+  OPEN,
+} from "./frames.ts";
 import { Stream, type StreamEnd } from "./stream.ts";
 
 /** Accepts a stream opened by the peer. The bytes are the payload of its OPEN frame. */
@@ -192,6 +201,11 @@ export abstract class Carrier implements PageHolder {
   /** Reports a change in the number of body bytes that wait for their reader. */
   hold(_stream: Stream, _bytes: number): void {}
 
+  /** Returns an error if the stream must not hold any more. */
+  excess(_stream: Stream): GrapevineError | undefined {
+    return undefined;
+  }
+
   /** Returns how much of `wanted` a window may grow by, out of the pool of all streams. */
   takeFromPool(wanted: number): number {
     return wanted;
@@ -213,6 +227,8 @@ export abstract class Carrier implements PageHolder {
 
   #receive(id: number, word: number, at: number, end: number): string | undefined {
     const isAnswer = (word & FLAG_BACK) !== 0;
+    const isLastData = (word & (KIND_MASK | FLAG_END)) === (DATA | FLAG_END);
+    if ((word & FLAG_TRAILERS) !== 0 && !isLastData) return "trailers that do not end a body";
     if ((word & KIND_MASK) === OPEN && !isAnswer) {
       if (id <= this.#lastOpened) return `stream ${id}, which was opened out of order`;
       this.#lastOpened = id;

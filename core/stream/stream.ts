@@ -209,6 +209,11 @@ export class Stream {
     this.end.onFrame(this, word, at, end);
     if (this.#owed > this.#window + SLACK_BYTES) return "body bytes without credit";
     this.#settle();
+    const excess = this.#held > 0 && !this.isClosed ? this.carrier.excess(this) : undefined;
+    if (excess !== undefined) {
+      this.reset(excess);
+      this.end.onLost(this, excess);
+    }
     return undefined;
   }
 

@@ -170,12 +170,17 @@ it("heads that need a second frame are no flood", () => {
   expect(received(FRAME.goAway)).toEqual([]);
 });
 
-// In quadratic time, these would take minutes.
-it.each(["Connection", "TE", "Expect"])("a long run of spaces in %s is read quickly", (name) => {
-  const mesh = http2Mesh(() => {});
-  const socket = mesh.http();
-  for (let at = 0; at < 20; at += 1)
-    socket.write(`GET / HTTP/1.1\r\nHost: x.mesh\r\n${name}: a${" ".repeat(64_000)}b\r\n\r\n`);
-  mesh.world.run(100);
-  expect(mesh.records).toHaveLength(20);
-});
+it.each(["Connection", "TE", "Expect"])(
+  "a list of options in %s that is costly to parse is refused at once",
+  (name) => {
+    const mesh = http2Mesh(() => {});
+    const socket = mesh.http();
+    let received = "";
+    socket.onData = (piece) => {
+      received += piece;
+    };
+    socket.write(`GET / HTTP/1.1\r\nHost: x.mesh\r\n${name}: ${"a,".repeat(30_000)}\r\n`);
+    mesh.world.run(100);
+    expect(received).toMatch(/^HTTP\/1.1 431 /);
+  },
+);

@@ -14,8 +14,10 @@ import {
   FLAG_UNREAD,
   FLAG_UNSIZED,
   INFORM,
+  KIND_MASK,
   OPEN,
   REPLY,
+  RESET,
 } from "../../../core/stream/frames.ts";
 import { writeOpening } from "../../../core/stream/opening.ts";
 import type { NodeId } from "../../../core/types.ts";
@@ -25,7 +27,7 @@ import { Mesh } from "./mesh.ts";
 type Sent = readonly [word: number, payload: string];
 
 const OK = "HTTP/1.1 200 OK\r\n\r\n";
-const GET = Buffer.from("\x82\x86\x84\x41\x08web.mesh", "latin1");
+const GET = Buffer.from("\x82\x86\x84\x41\x15at-b.web.default.mesh", "latin1");
 /** Left in the arena by the request of another client. */
 const SECRET = Buffer.from("authorization: secret\r\n");
 
@@ -56,7 +58,7 @@ function getByHttp1(frames: readonly Sent[]): string {
   client.onData = (piece) => {
     received += piece.toString("latin1");
   };
-  client.write("GET / HTTP/1.1\r\nHost: web.mesh\r\n\r\n");
+  client.write("GET / HTTP/1.1\r\nHost: at-b.web.default.mesh\r\n\r\n");
   mesh.world.run(500);
   return received;
 }
@@ -110,7 +112,7 @@ it.each([1, 2])(
     const hint: Sent = [INFORM, `HTTP/1.1 103 \r\nlink: ${"x".repeat(10_000)}\r\n\r\n`];
     const mesh = meshThatSends([...new Array<Sent>(500).fill(hint), [REPLY | FLAG_END, OK]]);
     const client = mesh.http();
-    if (version === 1) client.write("GET / HTTP/1.1\r\nHost: web.mesh\r\n\r\n");
+    if (version === 1) client.write("GET / HTTP/1.1\r\nHost: at-b.web.default.mesh\r\n\r\n");
     else
       new Http2Peer(client, false, () => {}).send(FRAME.headers, END_HEADERS | END_STREAM, 1, GET);
     let bytes = 0;
@@ -127,8 +129,8 @@ it.each([1, 2])(
   },
 );
 
-/** Sends a request as one frame to an instance that reads no bodies. Returns the codes of the refusals. */
-function refusalsOf(request: string, times: number): Set<string | undefined> {
+/** A link to an agent whose instance reads no bodies. `codes`: why its streams have ended. */
+function hostileLink() {
   const mesh = new Mesh(1, { "default/web": "h2c" }, (socket) =>
     new Http2Peer(socket, true, () => {}).settings(),
   );
@@ -141,19 +143,31 @@ function refusalsOf(request: string, times: number): Set<string | undefined> {
     port: 80,
     name: "default/web/at-b",
   };
-  const codes = new Set<string | undefined>();
+  const codes: (string | undefined)[] = [];
   link();
   mesh.world.run(100);
-  for (let time = 0; time < times; time += 1) {
+  const open = (word: number, request: string) => {
     const stream = (link() as Carrier).open({
-      onFrame: (_stream, _word, at, end) => codes.add(decodeError(buffer.subarray(at, end))?.short),
+      onFrame: (_stream, kind, at, end) => {
+        if ((kind & KIND_MASK) === RESET) codes.push(decodeError(buffer.subarray(at, end))?.short);
+      },
       onRoom() {},
-      onLost() {},
+      onLost: (_stream, { short }) => codes.push(short),
     });
-    stream.send(OPEN | FLAG_END, writeText(request, writeOpening(opening, stream.frame())), 0);
-    mesh.world.run(20);
+    stream.send(word, writeText(request, writeOpening(opening, stream.frame())), 0);
+    return stream;
+  };
+  return { world: mesh.world, open, codes };
+}
+
+/** Sends a request as one frame. */
+function refusalsOf(request: string, times: number): Set<string | undefined> {
+  const { world, open, codes } = hostileLink();
+  for (let time = 0; time < times; time += 1) {
+    open(OPEN | FLAG_END, request);
+    world.run(20);
   }
-  return codes;
+  return new Set(codes);
 }
 
 it("a head that would not fit where it is encoded is refused", () => {
@@ -164,4 +178,27 @@ it("a head that would not fit where it is encoded is refused", () => {
 it("bodies that arrive with their heads count towards the peer's budget", () => {
   const request = `PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 270000\r\n\r\n${"x".repeat(270_000)}`;
   expect(refusalsOf(request, 150)).toEqual(new Set(["overloaded"]));
+});
+
+it("so do bodies that follow after all their streams were admitted", () => {
+  const { world, open, codes } = hostileLink();
+  const streams = Array.from({ length: 500 }, () =>
+    open(OPEN | FLAG_UNSIZED, "PUT / HTTP/1.1\r\nHost: a\r\n\r\n"),
+  );
+  world.run(20);
+  for (const stream of streams) {
+    stream.send(DATA, stream.frame() + 190_000, 0);
+    world.run(20);
+  }
+  expect(new Set(codes)).toEqual(new Set(["upstream_reset"]));
+  expect((streams.length - codes.length) * 190_000).toBeLessThanOrEqual(64 * 1024 * 1024);
+});
+
+it("nothing can follow trailers", () => {
+  const received = getByHttp1([
+    [REPLY | FLAG_UNSIZED, OK],
+    [DATA | FLAG_TRAILERS, "a: b\r\n"],
+    [DATA, "evil"],
+  ]);
+  expect(received).not.toContain("evil");
 });

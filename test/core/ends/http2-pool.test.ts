@@ -316,3 +316,24 @@ it.each([
   mesh.world.run(130_000);
   expect(mesh.records).toMatchObject([{ status }]);
 });
+
+it("a connection on which the instance never sends its settings is replaced", () => {
+  let connections = 0;
+  const mesh = new Mesh(8, { "default/web": "h2c" }, (socket) => {
+    connections += 1;
+    if (connections > 1) new Instance(socket, 100, answerWhole);
+  });
+  mesh.http().write("POST / HTTP/1.1\r\nHost: at-b.web.default.mesh\r\n\r\n");
+  mesh.world.run(30_000);
+  expect(mesh.records).toMatchObject([{ status: 200 }]);
+  expect(mesh.active).toBe(0);
+});
+
+it("a 1xx response that ends its stream is invalid", () => {
+  const { mesh, ask } = meshOf(100, ({ peer }, stream) =>
+    peer.send(FRAME.headers, END_HEADERS | END_STREAM, stream, Buffer.from("\x08\x03103")),
+  );
+  ask("POST /");
+  mesh.world.run(1_000);
+  expect(mesh.records).toMatchObject([{ error: "upstream_invalid" }]);
+});

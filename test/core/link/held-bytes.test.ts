@@ -101,3 +101,18 @@ describe("bodies waiting for their reader", () => {
     expect(send(a, 1_000).words).toEqual(["head 200", "end"]);
   });
 });
+
+it("a burst of large heads is refused before it costs the link", () => {
+  world.node("b");
+  const a = world.node("a", { config: { queuedBytesMax: 200_000 } });
+  const large = { ...REQUEST, body: 0, headers: ["long", "x".repeat(10_000)] };
+  const burst = (length: number) => {
+    const all = Array.from({ length }, () => new Notes());
+    for (const notes of all) a.open("b", large, notes).endBody([]);
+    world.run(1_000);
+    return new Set(all.map(({ words }) => words[0]));
+  };
+  world.channelBytes = 4_096;
+  burst(1);
+  expect(burst(100)).toEqual(new Set(["head 200", "error overloaded no"]));
+});
