@@ -178,7 +178,7 @@ export class SealedChannel implements LinkChannel {
     if (this.dialer) this.#sendVerdict();
     if (!this.#options.verdict.ok) return;
     this.#phase = "open";
-    this.#socket.useEpoll();
+    this.#socket.readDirectly();
     this.#options.onOpened();
   }
 

@@ -7,6 +7,7 @@ import { buffer, memory, RECEIVED_READ_BYTES, SEALED } from "../../core/bytes/ar
 import type { CloseReason } from "../../core/seams.ts";
 import type { CipherStates } from "../crypto/cipher-state.ts";
 import { DirectSocket } from "../loop/direct-socket.ts";
+import { shareReads } from "../loop/shared-reads.ts";
 import { MESSAGE, Opener, PAYLOAD_BYTES_MAX, Sealer } from "./sealing.ts";
 
 export interface SealedSocketEvents {
@@ -79,7 +80,7 @@ export class SealedSocket {
   }
 
   /** Called while input is handled, so that none is left in the socket. */
-  useEpoll(): void {
+  readDirectly(): void {
     this.#direct = DirectSocket.takeOver(this.#socket, {
       inputAt: () => this.#opener.end,
       readBytes: RECEIVED_READ_BYTES,
@@ -89,6 +90,7 @@ export class SealedSocket {
         this.#socket.destroySoon();
       },
     });
+    if (this.#direct === undefined) shareReads(this.#socket, (chunk) => this.#copy(chunk));
   }
 
   /** Handles bytes that arrived with the end of the handshake. */
