@@ -38,12 +38,12 @@ import { FLAG_END, FLAG_TRAILERS } from "../stream/frames.ts";
 import { destinationAsked, userAsked } from "./asked.ts";
 import type { ClientContext } from "./client-context.ts";
 import { addForwarded } from "./forwarded.ts";
+import { writeRequestId } from "./reply.ts";
 
 /** Heads are converted to text here, clear of the header block they are read from. */
 const TEXT = SCRATCH + 256 * 1024;
 const SPACE = literal(" ");
 const HOST = literal(" HTTP/1.1\r\nHost: ");
-const REQUEST_ID = literal("grapevine-request-id: ");
 const GRPC_FAILURE = "content-type: application/grpc\r\n";
 
 /** Shared by the requests of a connection. */
@@ -201,7 +201,7 @@ export class Http2Request implements Caller, StreamHandler {
     if (head.upgrade !== 0) removeFields(["upgrade"]);
     const { status, end: headEnd } = head;
     this.#hasHead = true;
-    const fieldsEnd = endLine(writeText(this.#requestId ?? "", writeLiteral(REQUEST_ID, headEnd)));
+    const fieldsEnd = writeRequestId(this.#requestId, headEnd);
     this.#home.connection.writeHeaders(
       this.#stream,
       (to) => writeLines(section.start, fieldsEnd, writeStatus(status, to)),

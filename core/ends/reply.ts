@@ -20,7 +20,11 @@ const CLOSE = literal("Connection: close\r\n");
 const KEEP_ALIVE = literal("Connection: keep-alive\r\n");
 const UPGRADE = literal("Connection: Upgrade\r\n");
 const REQUEST_ID = literal("grapevine-request-id: ");
-const END = literal("\r\n\r\n");
+
+/** Writes the field by which a client finds the record of its request. Returns the offset after its line. */
+export function writeRequestId(id: string | undefined, to: number): number {
+  return endLine(writeText(id ?? "", writeLiteral(REQUEST_ID, to)));
+}
 
 export class Reply implements Asked {
   /** Undefined if the request never reached the router. */
@@ -118,7 +122,7 @@ export class Reply implements Asked {
   }
 
   #endHead(to: number): number {
-    return writeLiteral(END, writeText(this.requestId ?? "", writeLiteral(REQUEST_ID, to)));
+    return endLine(writeRequestId(this.requestId, to));
   }
 
   #write(end: number): void {
