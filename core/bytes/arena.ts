@@ -85,7 +85,7 @@ export function copyVisible(from: number, end: number, to: number): number {
 }
 
 /** Returns the offset of the next CR, or `end`. */
-export function lineEnd(from: number, end: number): number {
+export function findLineEnd(from: number, end: number): number {
   let at = from;
   for (; at + 4 <= end; at += 4) {
     // Turns each CR into a zero byte, and looks for one.

@@ -1,7 +1,7 @@
 /** Rewrites the neutral head in SCRATCH, as specified by routes. */
 import {
   buffer,
-  lineEnd,
+  findLineEnd,
   memory,
   readInternedText,
   readText,
@@ -26,7 +26,7 @@ export function headField(name: string): string | undefined {
 export function findField(name: string, first: number, end: number): string | undefined {
   let found: string | undefined;
   for (let at = first; at < end; ) {
-    const stop = lineEnd(at, end);
+    const stop = findLineEnd(at, end);
     const colon = at + name.length;
     if (colon < stop && memory[colon] === COLON && isNamed(at, name)) {
       const from = skipBlanks(colon + 1);

@@ -53,7 +53,7 @@ export function loadSystemCalls(): SystemCalls {
   const event = new Int32Array(new ArrayBuffer(4 * EVENT_WORDS));
   const events = new Int32Array(new ArrayBuffer(4 * EVENT_WORDS * EVENTS_MAX));
   const [eventAt, eventsAt] = [koffi.address(event), Number(koffi.address(events))];
-  // Unlike read and write, these bypass the file layer of the kernel and its permission checks.
+  // Unlike read and write, these go straight to the socket, without the cost of the file layer.
   const read = find("recv", "int", "int", "uint64_t", "int", "int");
   const write = find("send", "int", "int", "uint64_t", "int", "int");
   const create = find("epoll_create1", "int", "int");

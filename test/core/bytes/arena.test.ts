@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import {
   copyBytes,
   copyVisible,
-  lineEnd,
+  findLineEnd,
   literal,
   memory,
   readInternedText,
@@ -91,7 +91,7 @@ it("finds the end of a line", () => {
   fc.assert(
     fc.property(fc.array(byte, { maxLength: 30, size: "max" }), (bytes) => {
       const end = writeBytes(Uint8Array.from(bytes), SCRATCH);
-      expect(lineEnd(SCRATCH, end) - SCRATCH).toBe([...bytes, 13].indexOf(13));
+      expect(findLineEnd(SCRATCH, end) - SCRATCH).toBe([...bytes, 13].indexOf(13));
     }),
   );
 });
