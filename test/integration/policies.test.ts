@@ -1,5 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type AgentProcess, eventually, Fleet, get } from "./fleet.ts";
 
@@ -34,6 +35,13 @@ spec:
 async function policy(agent: AgentProcess, ...args: string[]) {
   const { code, stdout, stderr } = await fleet.command(agent, ["policy", ...args]);
   return { code, stdout, stderr, json: () => JSON.parse(stdout) as Shown[] };
+}
+
+function storedPolicies({ dataDir }: AgentProcess): string {
+  const database = new DatabaseSync(join(dataDir, "state.db"), { readOnly: true, timeout: 1_000 });
+  const rows = database.prepare("SELECT hash FROM policies ORDER BY hash").all();
+  database.close();
+  return JSON.stringify(rows);
 }
 
 interface Shown {
@@ -85,6 +93,10 @@ describe("policies", () => {
 
   it("survive a restart", async () => {
     const [first, , last] = agents as [AgentProcess, AgentProcess, AgentProcess];
+    // What an agent learns from others is written once per second.
+    await expect
+      .poll(() => storedPolicies(last) === storedPolicies(first), { timeout: 5_000 })
+      .toBe(true);
     last.child.kill("SIGKILL");
     await last.exited;
     const again = await fleet.agent("other", { dataDir: last.dataDir });
