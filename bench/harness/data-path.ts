@@ -3,7 +3,7 @@
  * differences between subjects are meaningful, not totals.
  */
 import type { DecisionRecord } from "../../core/record.ts";
-import type { PlainSocket } from "../../test/core/ends/memory-net.ts";
+import type { SimSocket } from "../../sim/wire/socket.ts";
 import type { Mesh } from "../../test/core/ends/mesh.ts";
 
 const CLIENTS = 64;
@@ -14,7 +14,7 @@ const ANSWER = Buffer.from("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok");
 export const SERVICES = { "default/web": "http" } as const;
 
 /** Makes a connection to an instance answer each request. */
-export function answerAll(socket: PlainSocket): void {
+export function answerAll(socket: SimSocket): void {
   socket.onData = () => socket.write(ANSWER);
 }
 
@@ -22,7 +22,7 @@ export class DataPath {
   readonly name: string;
   readonly #mesh: Mesh;
   readonly #onRecord: (record: DecisionRecord) => void;
-  readonly #sockets: readonly PlainSocket[];
+  readonly #sockets: readonly SimSocket[];
   #answered = 0;
 
   /** `onRecord`: what is done with the record of each request. */

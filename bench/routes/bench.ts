@@ -8,7 +8,7 @@ import { SeededRandom } from "../../core/random.ts";
 import type { RouteTable, Routing } from "../../core/router/routing.ts";
 import type { ServiceKey, WallMillis } from "../../core/types.ts";
 import { CompiledRouting } from "../../policies/routes/routing.ts";
-import type { PlainSocket } from "../../test/core/ends/memory-net.ts";
+import type { SimSocket } from "../../sim/wire/socket.ts";
 import { Mesh } from "../../test/core/ends/mesh.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { Measurements } from "../harness/report.ts";
@@ -71,7 +71,7 @@ export function run(options: BenchOptions): Promise<Outcome> {
     [`default/${name}`, "http"],
     [`default/${name}-v2`, "http"],
   ]);
-  const answer = (socket: PlainSocket) => {
+  const answer = (socket: SimSocket) => {
     socket.onData = () => socket.write(ANSWER);
   };
   const mesh = new Mesh(1, Object.fromEntries(protocols), answer, [], undefined, routing());

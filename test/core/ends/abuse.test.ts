@@ -1,8 +1,15 @@
 /** Clients that try to cost more than they send, and legitimate ones that resemble them. */
 import { expect, it } from "vitest";
 import { FRAME, SETTING } from "../../../core/http2/frames.ts";
-import { ACK, END_HEADERS, END_STREAM, type Frame, Http2Peer, u32 } from "./http2-peer.ts";
-import type { PlainSocket } from "./memory-net.ts";
+import {
+  ACK,
+  END_HEADERS,
+  END_STREAM,
+  type Frame,
+  Http2Peer,
+  u32,
+} from "../../../sim/wire/http2-peer.ts";
+import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { Mesh } from "./mesh.ts";
 
 const POST = Buffer.from("\x83\x86\x84\x01\x08web.mesh", "latin1");
@@ -109,7 +116,7 @@ it("frames for a closed stream cause a limited number of resets", () => {
 
 it.each([1, 2])("requests wait while their HTTP/%i client reads no responses", (version) => {
   const REQUESTS = 200;
-  const mesh = new Mesh(1, { "default/web": "http" }, (socket: PlainSocket) => {
+  const mesh = new Mesh(1, { "default/web": "http" }, (socket: SimSocket) => {
     let request = "";
     socket.onData = (piece) => {
       request += piece;

@@ -16,7 +16,7 @@ import { Loopback } from "../../../core/stream/loopback.ts";
 import { writeOpening } from "../../../core/stream/opening.ts";
 import type { Stream } from "../../../core/stream/stream.ts";
 import type { NodeId } from "../../../core/types.ts";
-import type { PlainSocket } from "./memory-net.ts";
+import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { Mesh } from "./mesh.ts";
 import { serve } from "./messages.ts";
 
@@ -63,7 +63,7 @@ function ask(mesh: Mesh, host: string, path: string): string {
 /** An agent that sends what it wants, to an instance that records what it receives. */
 function compromised(protocols: ConstructorParameters<typeof Mesh>[1], response = "") {
   const seen = { bytes: "", hasEnd: false };
-  const answer = (socket: PlainSocket) => {
+  const answer = (socket: SimSocket) => {
     socket.onData = (piece) => {
       if (seen.bytes === "") socket.write(response);
       seen.bytes += piece.toString("latin1");
@@ -104,7 +104,7 @@ describe("an attempt that arrives at an instance", () => {
   it("is judged by its head before anything reaches the instance, and followed to its end", () => {
     const policy = new NotingPolicy((path) => path.startsWith("/admin"));
     let asked = 0;
-    const answer = (socket: PlainSocket) => {
+    const answer = (socket: SimSocket) => {
       asked += 1;
       serve(socket);
     };
@@ -212,7 +212,7 @@ describe("an attempt that arrives at an instance", () => {
       reconsider: ({ service }) => (service === refused ? refusal : undefined),
     };
     const ended: string[] = [];
-    const follow = (socket: PlainSocket, end: string) => {
+    const follow = (socket: SimSocket, end: string) => {
       socket.onEnd = socket.onReset = () => void ended.push(end);
     };
     const mesh = new Mesh(4, protocols, (socket) => follow(socket, "instance"), [policy]);
@@ -238,7 +238,7 @@ describe("an attempt that arrives at an instance", () => {
       reconsider: ({ head }) => (`${head.method} ${head.path}` === refused ? refusal : undefined),
     };
     const ended: string[] = [];
-    const switchProtocols = (socket: PlainSocket) => {
+    const switchProtocols = (socket: SimSocket) => {
       socket.onData = () => {
         socket.write(Buffer.from("HTTP/1.1 101 Fine\r\nUpgrade: websocket\r\n\r\nhello"));
         socket.onData = () => {};

@@ -9,8 +9,8 @@ import { runInNewContext } from "node:vm";
 import { expect, it, vi } from "vitest";
 import { tuneV8 } from "../../../agent/daemon/v8-flags.ts";
 import { Carrier } from "../../../core/stream/carrier.ts";
+import { SimConn } from "../../../sim/wire/conn.ts";
 import { World } from "../link/world.ts";
-import { MemoryConn } from "./memory-net.ts";
 import { Mesh } from "./mesh.ts";
 
 const CLIENTS = 64;
@@ -83,7 +83,7 @@ class Load {
 it("stays within its budget of writes, batches, frames, timers and memory", async () => {
   const load = new Load();
   const batches = () => load.channels.reduce((sum, { sent }) => sum + sent.length, 0);
-  const writes = vi.spyOn(MemoryConn.prototype, "write");
+  const writes = vi.spyOn(SimConn.prototype, "write");
   const frames = vi.spyOn(Carrier.prototype, "close");
   const timers = vi.spyOn(World.prototype, "at");
   // Deliveries and the ends of turns, which are no timers outside of this test.

@@ -1,14 +1,16 @@
 /** Responses that are complete before their request. */
 import { describe, expect, it } from "vitest";
-import type { PlainSocket } from "./memory-net.ts";
+import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { Mesh } from "./mesh.ts";
 
 const PART_BYTES = 50_000;
 const PARTS = 10;
-const HEAD = `POST / HTTP/1.1\r\nHost: web.mesh\r\nContent-Length: ${PART_BYTES * PARTS}\r\n\r\n`;
+/** One instance, so that all requests can share a connection. */
+const HOST = "Host: at-b.web.default.mesh";
+const HEAD = `POST / HTTP/1.1\r\n${HOST}\r\nContent-Length: ${PART_BYTES * PARTS}\r\n\r\n`;
 
 /** The client sends a long body, `pauseMs` after each part, while `answer` deals with its head. */
-function upload(answer: (socket: PlainSocket) => void, pauseMs = 50) {
+function upload(answer: (socket: SimSocket) => void, pauseMs = 50) {
   const seen = { bytes: 0, connections: 0 };
   const mesh = new Mesh(3, { "default/web": "http" }, (socket) => {
     seen.connections += 1;
@@ -34,7 +36,7 @@ function upload(answer: (socket: PlainSocket) => void, pauseMs = 50) {
   return { mesh, client, heard, seen };
 }
 
-const accept = (socket: PlainSocket) =>
+const accept = (socket: SimSocket) =>
   socket.write("HTTP/1.1 202 Accepted\r\nContent-Length: 0\r\n\r\n");
 
 describe("an instance that answers before the end of a request", () => {
@@ -43,7 +45,7 @@ describe("an instance that answers before the end of a request", () => {
     expect(heard.text).toContain("HTTP/1.1 202 ");
     expect(seen.bytes).toBeGreaterThan(PART_BYTES * PARTS);
     seen.bytes = 0;
-    client.write("GET / HTTP/1.1\r\nHost: web.mesh\r\n\r\n");
+    client.write(`GET / HTTP/1.1\r\n${HOST}\r\n\r\n`);
     mesh.world.run(100);
     expect(heard.text.match(/HTTP\/1\.1 202 /g)).toHaveLength(2);
     expect([heard.hasEnd, seen.connections]).toEqual([false, 1]);

@@ -3,7 +3,7 @@ import { expect, it, vi } from "vitest";
 import { FRAME } from "../../../core/http2/frames.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import { createRoutingPolicies } from "../../../policies/routing.ts";
-import { END_HEADERS, END_STREAM, Http2Peer } from "./http2-peer.ts";
+import { END_HEADERS, END_STREAM, Http2Peer } from "../../../sim/wire/http2-peer.ts";
 import { Mesh } from "./mesh.ts";
 
 const HEAD = "\x88\x0f\x10\x10application/grpc";

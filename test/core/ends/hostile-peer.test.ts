@@ -21,7 +21,7 @@ import {
 } from "../../../core/stream/frames.ts";
 import { writeOpening } from "../../../core/stream/opening.ts";
 import type { NodeId } from "../../../core/types.ts";
-import { END_HEADERS, END_STREAM, type Frame, Http2Peer } from "./http2-peer.ts";
+import { END_HEADERS, END_STREAM, type Frame, Http2Peer } from "../../../sim/wire/http2-peer.ts";
 import { Mesh } from "./mesh.ts";
 
 type Sent = readonly [word: number, payload: string];

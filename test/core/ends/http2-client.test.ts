@@ -1,8 +1,15 @@
 /** Clients that speak HTTP/2, frame by frame. */
 import { expect, it } from "vitest";
 import { FRAME, SETTING } from "../../../core/http2/frames.ts";
-import { ACK, END_HEADERS, END_STREAM, type Frame, Http2Peer, u32 } from "./http2-peer.ts";
-import type { PlainSocket } from "./memory-net.ts";
+import {
+  ACK,
+  END_HEADERS,
+  END_STREAM,
+  type Frame,
+  Http2Peer,
+  u32,
+} from "../../../sim/wire/http2-peer.ts";
+import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { Mesh } from "./mesh.ts";
 
 const IDLE_MS = 75_000;
@@ -12,7 +19,7 @@ function headTo(host: string): Buffer {
   return Buffer.concat([Buffer.of(0x83, 0x86, 0x84, 0x41, host.length), Buffer.from(host)]);
 }
 
-function connect(answer: (socket: PlainSocket) => void, windowBytes = 65_535) {
+function connect(answer: (socket: SimSocket) => void, windowBytes = 65_535) {
   const mesh = new Mesh(5, { "default/web": "http" }, answer);
   const socket = mesh.http();
   const bodies = new Map<number, string>();
@@ -41,7 +48,7 @@ function connect(answer: (socket: PlainSocket) => void, windowBytes = 65_535) {
   return { mesh, socket, peer, bodies, frames, wait, hasEnd: () => hasEnd };
 }
 
-const serve = (socket: PlainSocket) => {
+const serve = (socket: SimSocket) => {
   socket.onData = () => socket.write("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nfine");
 };
 

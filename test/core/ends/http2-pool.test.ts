@@ -1,8 +1,14 @@
 /** Requests to instances that speak HTTP/2, and share connections to them. */
 import { expect, it } from "vitest";
 import { CODE, FRAME, SETTING } from "../../../core/http2/frames.ts";
-import { END_HEADERS, END_STREAM, type Frame, Http2Peer, u32 } from "./http2-peer.ts";
-import type { PlainSocket } from "./memory-net.ts";
+import {
+  END_HEADERS,
+  END_STREAM,
+  type Frame,
+  Http2Peer,
+  u32,
+} from "../../../sim/wire/http2-peer.ts";
+import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { Mesh } from "./mesh.ts";
 
 const STREAMS_MAX = 3;
@@ -17,6 +23,8 @@ class Instance {
   /** Requests that were not answered yet, and the most at any time. */
   open = 0;
   mostOpen = 0;
+  /** What was added to the windows of its streams. */
+  grantedBytes = 0;
   readonly heads: Buffer[] = [];
   readonly resets: number[] = [];
   readonly peer: Http2Peer;
@@ -24,7 +32,7 @@ class Instance {
   /** Streams whose bodies nobody reads, so that their bytes are not returned to the connection's window. */
   readonly stalled = new Set<number>();
 
-  constructor(socket: PlainSocket, streamsMax: number, onHead: OnHead) {
+  constructor(socket: SimSocket, streamsMax: number, onHead: OnHead) {
     this.#onHead = onHead;
     this.peer = new Http2Peer(socket, true, (frame) => this.#onFrame(frame));
     this.peer.settings(SETTING.streamsMax, streamsMax);
@@ -39,6 +47,7 @@ class Instance {
   #onFrame({ type, flags, stream, payload }: Frame): void {
     const isLast = (flags & END_STREAM) !== 0;
     if (type === FRAME.reset) this.resets.push(stream);
+    if (type === FRAME.window && stream > 0) this.grantedBytes += payload.readUInt32BE(0);
     if (type === FRAME.headers) {
       this.open += 1;
       this.mostOpen = Math.max(this.mostOpen, this.open);
@@ -149,13 +158,21 @@ it("an upload that nobody reads does not hold up one that began before", () => {
 });
 
 it("a response that ends before its request arrives whole, however slow its client is", () => {
+  let sent = 0;
   const { mesh } = meshOf(100, (instance, stream) => {
     instance.peer.send(FRAME.headers, END_HEADERS, stream, STATUS_200);
-    for (let sent = 0; sent < LARGE_BYTES; sent += 10_000) {
-      instance.peer.send(FRAME.data, 0, stream, Buffer.alloc(10_000));
-    }
-    instance.peer.send(FRAME.data, END_STREAM, stream);
-    instance.peer.send(FRAME.reset, 0, stream, u32(CODE.none));
+    // Until the window stays closed, so that the end has to wait.
+    const sendMore = () => {
+      if (sent + 10_000 <= 65_535 + instance.grantedBytes) {
+        sent += 10_000;
+        instance.peer.send(FRAME.data, 0, stream, Buffer.alloc(10_000));
+        mesh.world.after(5, sendMore);
+        return;
+      }
+      instance.peer.send(FRAME.data, END_STREAM, stream);
+      instance.peer.send(FRAME.reset, 0, stream, u32(CODE.none));
+    };
+    sendMore();
   });
   const client = mesh.http();
   let bytes = 0;
@@ -167,7 +184,8 @@ it("a response that ends before its request arrives whole, however slow its clie
   mesh.world.run(1_000);
   client.resume();
   mesh.world.run(1_000);
-  expect(bytes).toBeGreaterThan(LARGE_BYTES);
+  expect(sent).toBeGreaterThan(2 * 65_535);
+  expect(bytes).toBeGreaterThan(sent);
 });
 
 it("an upload that was answered but is never read ends after a minute", () => {

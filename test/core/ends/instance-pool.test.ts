@@ -1,11 +1,11 @@
 /** How requests share connections to an instance that never closes one itself. */
 import { describe, expect, it } from "vitest";
-import type { PlainSocket } from "./memory-net.ts";
+import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { Mesh } from "./mesh.ts";
 
 /** Sends requests to one instance, with a pause after each. */
 function converse(method: string, pauseMs: number, keepAlive = "") {
-  const open = new Set<PlainSocket>();
+  const open = new Set<SimSocket>();
   let opened = 0;
   const mesh = new Mesh(1, { "default/web": "http" }, (socket) => {
     opened += 1;

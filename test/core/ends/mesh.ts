@@ -19,9 +19,10 @@ import { Loopback } from "../../../core/stream/loopback.ts";
 import type { NodeId, ServiceKey, ServiceProtocol } from "../../../core/types.ts";
 import type { MeshView } from "../../../core/view.ts";
 import { createRoutingPolicies } from "../../../policies/routing.ts";
+import { SimConn } from "../../../sim/wire/conn.ts";
+import type { Kernel, SimSocket } from "../../../sim/wire/socket.ts";
 import { World } from "../link/world.ts";
 import { NO_ROUTES } from "../router/fakes.ts";
-import { MemoryConn, type PlainSocket } from "./memory-net.ts";
 
 const FRONT = "a" as NodeId;
 const BACK = "b" as NodeId;
@@ -36,6 +37,7 @@ export class Mesh {
   /** Connections of clients that have not closed. */
   readonly clients = new Set<ListenedConnection>();
   readonly #gates: Gate<LocalInstance>[] = [];
+  readonly #kernel: Kernel;
   readonly #arrivals: Arrivals;
   readonly #protocols: Readonly<Record<string, ServiceProtocol>>;
   readonly #context: Omit<ClientContext, "mode">;
@@ -47,13 +49,14 @@ export class Mesh {
   constructor(
     seed: number,
     protocols: Readonly<Record<string, ServiceProtocol>>,
-    answer: (socket: PlainSocket, target: string) => void,
+    answer: (socket: SimSocket, target: string) => void,
     policies: readonly ArrivalPolicy[] = [],
     routing?: RoutingPolicies,
     routes: Routing = NO_ROUTES,
   ) {
     this.#arrivals = new Arrivals(policies);
     this.random = new SeededRandom(seed);
+    this.#kernel = { random: this.random, bufferBytes: 64 * 1024 };
     this.#protocols = protocols;
     const { world } = this;
     const front = world.node(FRONT);
@@ -95,13 +98,13 @@ export class Mesh {
   view: MeshView;
 
   /** A client of the proxy. */
-  http(): PlainSocket {
+  http(): SimSocket {
     const client = new HttpClient(this.requests, { ...this.#context, mode: { kind: "proxy" } });
     return this.#connect(client);
   }
 
   /** A client of a port that leads to a TCP service. */
-  tcp(service: string): PlainSocket {
+  tcp(service: string): SimSocket {
     const mode = { kind: "service", service: service as ServiceKey, port: 5432 } as const;
     return this.#connect(new TcpClient(this.requests, { ...this.#context, mode }, mode));
   }
@@ -120,12 +123,11 @@ export class Mesh {
       .reduce((sum, { streams }) => sum + streams, 0);
   }
 
-  #connect(client: HttpClient | TcpClient): PlainSocket {
-    const conn = new MemoryConn(this.world, this.random);
-    conn.handler = client;
+  #connect(client: HttpClient | TcpClient): SimSocket {
+    const conn = new SimConn(this.#kernel, this.world, this.world, client);
     this.clients.add(client);
     client.attach(conn);
-    return conn.plain;
+    return conn.peer;
   }
 
   /** Notifies both nodes of changed policies. */
@@ -133,21 +135,16 @@ export class Mesh {
     for (const gate of this.#gates) gate.connections.reconsider(this.#arrivals);
   }
 
-  #serving(self: NodeId, answer: (socket: PlainSocket, target: string) => void): AcceptStream {
+  #serving(self: NodeId, answer: (socket: SimSocket, target: string) => void): AcceptStream {
     const { world } = this;
     const dialer: Dialer<string> = {
       nameOf: (target) => target,
       keyOf: (target) => target,
-      dial: (target, handler) => {
-        const conn = new MemoryConn(world, this.random);
-        conn.handler = handler;
-        world.after(0, () => {
-          if (conn.isClosed) return;
-          handler.onConnect();
-          answer(conn.plain, target);
-        });
-        return conn;
-      },
+      dial: (target, handler) =>
+        new SimConn(this.#kernel, world, world, handler).connect((socket) => {
+          answer(socket, target);
+          return true;
+        }),
     };
     const find = (service: ServiceKey, id: string): LocalInstance | undefined => {
       const protocol = this.#protocols[service];

@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import type { Random } from "../../../core/seams.ts";
-import type { PlainSocket } from "./memory-net.ts";
+import type { SimSocket } from "../../../sim/wire/socket.ts";
 
 export interface Message {
   readonly line: string;
@@ -135,7 +135,7 @@ export function randomRequest(random: Random, host: string): RandomRequest {
 const CHUNKED = "Transfer-Encoding: chunked\r\n\r\n";
 
 /** Responds to all requests on a connection. */
-export function serve(socket: PlainSocket): void {
+export function serve(socket: SimSocket): void {
   const reader = new MessageReader((request) => {
     const { bytes, isLast } = answerTo(request);
     socket.write(bytes);

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import type { SeededRandom } from "../../../core/random.ts";
+import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { NO_ROUTES } from "../router/fakes.ts";
-import type { PlainSocket } from "./memory-net.ts";
 import { Mesh } from "./mesh.ts";
 import { answerTo, type Message, MessageReader, randomRequest, serve } from "./messages.ts";
 
@@ -32,7 +32,7 @@ class Client {
 }
 
 /** Sends some requests at once on one connection, and to the server itself for comparison. */
-function converse(socket: PlainSocket, random: SeededRandom) {
+function converse(socket: SimSocket, random: SeededRandom) {
   const requests = Array.from({ length: 1 + random.below(6) }, () =>
     randomRequest(random, "web.mesh"),
   );
@@ -66,7 +66,7 @@ describe("random requests through two nodes", () => {
 });
 
 describe("a response", () => {
-  const ask = (answer: (socket: PlainSocket, mesh: Mesh) => void) => {
+  const ask = (answer: (socket: SimSocket, mesh: Mesh) => void) => {
     const mesh: Mesh = new Mesh(1, { "default/web": "http" }, (socket) => {
       socket.onData = () => answer(socket, mesh);
     });
@@ -142,7 +142,7 @@ describe("fields that a route adds", () => {
 
 it("a route's limit for an attempt covers the whole response", () => {
   const routes = routesTo({ limits: { requestMs: 0, attemptMs: 500, retry: undefined } });
-  const answer = (socket: PlainSocket) => {
+  const answer = (socket: SimSocket) => {
     socket.onData = () => {
       socket.write("HTTP/1.1 200 OK\r\nContent-Length: 8\r\n\r\nhalf");
       mesh.world.after(1_000, () => socket.write("half"));
@@ -165,7 +165,7 @@ it.each([
   [0, 120_000],
 ])("a route's timeouts (%i, %i ms) replace the limit on silence", (requestMs, attemptMs) => {
   const routes = routesTo({ limits: { requestMs, attemptMs, retry: undefined } });
-  const answer = (socket: PlainSocket) =>
+  const answer = (socket: SimSocket) =>
     mesh.world.after(100_000, () => socket.write("HTTP/1.1 204 \r\n\r\n"));
   const mesh: Mesh = new Mesh(1, { "default/web": "http" }, answer, [], undefined, routes);
   mesh.http().write("POST / HTTP/1.1\r\nHost: web.mesh\r\n\r\n");
@@ -176,7 +176,7 @@ it.each([
 it("a mirror gets the whole request, even if its original is answered early", () => {
   const mirrors = [{ service: "default/copy", port: 80 }];
   const bytes = { web: 0, copy: 0 };
-  const answer = (socket: PlainSocket, target: string) => {
+  const answer = (socket: SimSocket, target: string) => {
     const name = target.includes("copy") ? "copy" : "web";
     socket.onData = (piece) => {
       if (bytes[name] === 0) socket.write("HTTP/1.1 202 Fine\r\nContent-Length: 0\r\n\r\n");
@@ -199,7 +199,7 @@ it("a mirror gets the whole request, even if its original is answered early", ()
 it("a mirror gets large bodies whole, and the original does not wait for one that reads nothing", () => {
   const mirrors = ["copy", "stuck"].map((name) => ({ service: `default/${name}`, port: 80 }));
   const bytes = { web: 0, copy: 0, stuck: 0 };
-  const answer = (socket: PlainSocket, target: string) => {
+  const answer = (socket: SimSocket, target: string) => {
     const name = /copy|stuck/.exec(target)?.[0] ?? "web";
     if (name === "stuck") socket.pause();
     socket.onData = (piece) => {
@@ -223,7 +223,7 @@ it("a mirror gets large bodies whole, and the original does not wait for one tha
 
 it("the timeouts of a route end with the handshake of a WebSocket", () => {
   const routes = routesTo({ limits: { requestMs: 500, attemptMs: 500, retry: undefined } });
-  const answer = (socket: PlainSocket) => {
+  const answer = (socket: SimSocket) => {
     socket.onData = () => {
       socket.onData = (piece) => socket.write(piece);
       socket.write("HTTP/1.1 101 OK\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n");

@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import type { PlainSocket } from "./memory-net.ts";
+import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { Mesh } from "./mesh.ts";
 import { bodyOf } from "./messages.ts";
 
 const DB = "default/db";
 
 /** One side of a tunnel: sends its bytes, ends its direction, and records what it receives. */
-function talk(socket: PlainSocket, bytes: Buffer, isFirst: boolean) {
+function talk(socket: SimSocket, bytes: Buffer, isFirst: boolean) {
   const heard = { bytes: 0, hasEnd: false, isReset: false };
   const say = () => {
     socket.write(bytes);
@@ -66,14 +66,14 @@ describe("connections to a TCP service", () => {
   });
 
   it("are reset on one side when the other breaks", () => {
-    const services: PlainSocket[] = [];
+    const services: SimSocket[] = [];
     const mesh = new Mesh(4, { [DB]: "tcp" }, (socket) => services.push(socket));
     for (const isClient of [true, false]) {
       const client = mesh.tcp(DB);
       let resets = 0;
       client.write("hello");
       mesh.world.run(50);
-      const service = services.at(-1) as PlainSocket;
+      const service = services.at(-1) as SimSocket;
       const [breaking, other] = isClient ? [client, service] : [service, client];
       other.onReset = () => {
         resets += 1;

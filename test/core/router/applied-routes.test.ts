@@ -2,9 +2,9 @@ import { expect, it } from "vitest";
 import type { RawHeaders } from "../../../core/http/message.ts";
 import { FRAME } from "../../../core/http2/frames.ts";
 import type { ServiceKey } from "../../../core/types.ts";
+import { END_HEADERS, END_STREAM, Http2Peer } from "../../../sim/wire/http2-peer.ts";
+import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { ORDERS, route, routing, to } from "../../policies/routes/fixture.ts";
-import { END_HEADERS, END_STREAM, Http2Peer } from "../ends/http2-peer.ts";
-import type { PlainSocket } from "../ends/memory-net.ts";
 import { Mesh } from "../ends/mesh.ts";
 import { front, instance, meshView } from "./fakes.ts";
 import { RouterFixture } from "./router-fixture.ts";
@@ -61,7 +61,7 @@ it("a cookie that a route adds is a field of its own, also in HTTP/2", () => {
   const responseHeaderModifier = { add: [{ name: "Set-Cookie", value: "b=2; Path=/" }] };
   const filters = [{ type: "ResponseHeaderModifier", responseHeaderModifier }];
   const answer = "HTTP/1.1 200 OK\r\nSet-Cookie: a=1; Path=/\r\nContent-Length: 0\r\n\r\n";
-  const serve = (socket: PlainSocket) => {
+  const serve = (socket: SimSocket) => {
     socket.onData = () => socket.write(answer);
   };
   const routes = routing(route([{ filters, ...to("orders") }]));

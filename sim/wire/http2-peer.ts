@@ -1,6 +1,6 @@
-/** One end of an HTTP/2 connection that says and does only what a test wants. */
-import { FRAME, PREFACE } from "../../../core/http2/frames.ts";
-import type { PlainSocket } from "./memory-net.ts";
+/** One end of an HTTP/2 connection that says and does only what its owner wants: frames, without their meaning. */
+import { FRAME, PREFACE } from "../../core/http2/frames.ts";
+import type { SimSocket } from "./socket.ts";
 
 export const END_STREAM = 1;
 export const END_HEADERS = 4;
@@ -34,12 +34,12 @@ export function encodeFrame(
 }
 
 export class Http2Peer {
-  readonly #socket: PlainSocket;
+  readonly #socket: SimSocket;
   #rest = Buffer.alloc(0);
   #skip: number;
 
   /** `isServer`: a preface precedes the frames that arrive. */
-  constructor(socket: PlainSocket, isServer: boolean, onFrame: (frame: Frame) => void) {
+  constructor(socket: SimSocket, isServer: boolean, onFrame: (frame: Frame) => void) {
     this.#socket = socket;
     this.#skip = isServer ? PREFACE.length : 0;
     if (!isServer) socket.write(PREFACE);
