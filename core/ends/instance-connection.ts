@@ -221,12 +221,12 @@ export class InstanceConnection implements ConnHandler, Server {
 
   /** The connection can be reused if the server has received the whole request. */
   #complete(served: ServedRequest, hasExcess: boolean): void {
-    this.#isAnswered = !served.isWhole && !hasExcess && !this.isRetired;
+    const canGoOn = !hasExcess && this.#isKeptAlive && !this.isRetired;
+    this.#isAnswered = !served.isWhole;
     if (this.#isAnswered) {
-      if (!this.#isKeptAlive) this.#endAnswered(served);
+      if (!canGoOn) this.#endAnswered(served);
       return;
     }
-    const canGoOn = !hasExcess && this.#isKeptAlive && served.isWhole && !this.isRetired;
     this.served = undefined;
     served.finish();
     if (canGoOn && !this.conn.isClosed) this.#pool.released(this);

@@ -62,6 +62,18 @@ describe("an instance that answers before the end of a request", () => {
     expect([mesh.streams, mesh.active]).toEqual([0, 0]);
   });
 
+  it.each([
+    ["ends its response by closing", "HTTP/1.1 200 OK\r\n\r\nfine"],
+    ["sends more than it announced", "HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nfine\r\n"],
+  ])("leaves no stream open if it %s", (_what, response) => {
+    const { heard, mesh } = upload((socket) => {
+      socket.write(response);
+      socket.end();
+    });
+    expect(heard.text).toContain("fine");
+    expect([mesh.streams, mesh.active]).toEqual([0, 0]);
+  });
+
   it("may say so to a client that reads only once it has sent everything", () => {
     const mesh = new Mesh(3, { "default/web": "http" }, (socket) => {
       socket.onData = () => {
