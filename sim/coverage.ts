@@ -5,6 +5,7 @@
  */
 
 import { BYZANTINE_BEHAVIOURS } from "./plans/event.ts";
+import { QUIRKS } from "./wire/applications.ts";
 
 /** Rare branches that the default profiles reach, by the marks of a run. */
 const SOMETIMES = [
@@ -28,6 +29,9 @@ const SOMETIMES = [
   "actor activated",
   "call answered",
   "call deadline_exceeded",
+  "request upstream_refused",
+  "request upstream_reset",
+  ...QUIRKS,
 ] as const;
 
 /** Kinds of faults that the default profiles draw. */
@@ -37,6 +41,7 @@ const FAULTS = [
   ...["disk rolled back", "disk slow", "disk torn", "half-open", "join wave", "leave", "loss"],
   ...["low bandwidth", "overload", "partition", "partition one way", "pause", "reset", "slow"],
   ...["starve", "swapped addresses", "swizzle", "upgrade", "zone cut", "zone power"],
+  ...["sockets drops", "sockets refuses"],
   ...BYZANTINE_BEHAVIOURS.map((behaviour) => `byzantine ${behaviour}`),
   ...["left broken: cut", "left broken: deaf", "left broken: pause", "left broken: power"],
 ] as const;

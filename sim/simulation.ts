@@ -293,6 +293,7 @@ export class Simulation {
         root,
         instances,
         held: agent.held(),
+        inUse: agent.inUse(),
         unmirrored: mirror,
         handed: agent.control.handed,
         ...(settled <= looked ? { contents: agent.contents() } : {}),

@@ -15,6 +15,12 @@ export interface ConnectionLimits {
   readonly halfCloseGraceMs: number;
 }
 
+export const CONNECTION_LIMITS: ConnectionLimits = {
+  headTimeoutMs: 10_000,
+  idleTimeoutMs: 75_000,
+  halfCloseGraceMs: 1_000,
+};
+
 /** Shared by all connections of a listener. */
 export interface ClientContext {
   readonly mode: ListenerMode;

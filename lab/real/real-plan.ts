@@ -6,7 +6,7 @@
  */
 import { freemem } from "node:os";
 import { GrapevineError } from "../../core/errors.ts";
-import type { Plan, PlanEvent } from "../../sim/plans/plan.ts";
+import { type Plan, type PlanEvent, withoutWire } from "../../sim/plans/plan.ts";
 
 /** With more agents on one host, the run would measure its CPUs, not the protocol. */
 const REAL_NODES_MAX = 32;
@@ -35,7 +35,7 @@ export function realPlan(given: Plan): RealPlan {
   });
   const network = { ...given.network, gossipLoss: 0, gossipDuplicates: 0, gossipLateMs: 0 };
   const plan: Plan = {
-    ...given,
+    ...withoutWire(given),
     events,
     network,
     preset: "lan",
@@ -110,6 +110,7 @@ function notesOn(plan: Plan): string[] {
   if (preset !== "lan" || Object.keys(membership).length > 0) {
     notes.push("parameters of the failure detector (agents use their own: lan)");
   }
+  if (plan.wire !== undefined) notes.push("simulated sockets (applications speak plain HTTP/1.1)");
   if (!push) notes.push("a directory without push");
   if (clockOffsetMs > 0 || clockDriftPpm > 0) notes.push("clock errors");
   return notes;

@@ -19,6 +19,7 @@ export const EVENT_KINDS = [
   "fault",
   "wake",
   "check",
+  "socket",
 ] as const;
 export type EventKind = (typeof EVENT_KINDS)[number];
 

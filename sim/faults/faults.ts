@@ -125,6 +125,7 @@ export class Faults {
     else if (event.kind === "clock") this.#machines.clock(event);
     else if (event.kind === "disk") this.#machines.disk(event);
     else if (event.kind === "application") this.#machines.application(event);
+    else if (event.kind === "sockets") this.#machines.sockets(event);
     else if (event.kind === "byzantine") this.#machines.byzantine(event);
     else if (event.kind === "clone") this.#machines.clone(event);
   }

@@ -76,9 +76,14 @@ export class MachineFaults {
     if (version !== host.version) site.count("upgrade");
     fleet.emit({ kind: "leaving", node });
     fleet.world.plan(fleet.world.now, agent.lane, "fault", () => {
-      agent.node.leave(LEAVE_DRAIN_MS, () => {
+      const done = () => {
         agent.node.stop();
         if (host.agent === agent) fleet.stop(host, "left");
+      };
+      agent.wire?.retire();
+      agent.node.leave(LEAVE_DRAIN_MS, done, (stopped) => {
+        agent.wire?.drain();
+        stopped();
       });
     });
     site.during("leave", forMs, [node], undefined, () => {
@@ -174,6 +179,16 @@ export class MachineFaults {
     agent.application.mode = mode;
     this.#site.during(`application ${mode}`, forMs, [node], undefined, () => {
       agent.application.mode = "well";
+    });
+  }
+
+  sockets({ node, forMs, mode }: EventOf<"sockets">): void {
+    const wire = this.#site.host(node).agent?.wire;
+    if (wire === undefined) return;
+    this.#site.count(`sockets ${mode}`);
+    wire.mode = mode;
+    this.#site.during(`sockets ${mode}`, forMs, [node], undefined, () => {
+      wire.mode = "well";
     });
   }
 

@@ -23,46 +23,47 @@ const SERVICE_MS = 2;
 const SLOW_MS = 3_000;
 const FAILED = 503;
 
+type Attempt = Pick<AttemptContext, "requestId" | "service" | "instance">;
+type Asked = Pick<RequestHead, "path" | "body">;
+type Answering = Pick<ExchangeObserver, "onHead" | "onBody" | "onEnd">;
+
 export interface Application {
   mode: ApplicationMode;
   readonly clock: Clock;
   /**
-   * A complete request starts to take effect. `status` will be that of the response; `flaw`
+   * A request starts to take effect. `status` will be that of the response; `flaw`
    * describes how the request differs from what its caller sent, or is "".
    */
-  onExecute(context: AttemptContext, status: number, flaw: string): void;
+  onExecute(context: Attempt, status: number, flaw: string): void;
 }
 
 /** Responds to one request. */
 export function serve(
   application: Application,
-  context: AttemptContext,
-  request: RequestHead,
-  observer: ExchangeObserver,
-): Exchange {
+  context: Attempt,
+  request: Asked,
+  observer: Answering,
+): Serving {
   return new Serving(application, context, request, observer);
 }
 
-class Serving implements Exchange {
+export class Serving implements Exchange {
+  isExecuted = false;
   readonly #application: Application;
-  readonly #context: AttemptContext;
-  readonly #observer: ExchangeObserver;
+  readonly #context: Attempt;
+  readonly #observer: Answering;
   readonly #path: string;
   readonly #answer: Content;
   readonly #status: number;
   readonly #reader: PayloadReader | undefined;
   #writer: PayloadWriter | undefined;
   #timer: Timer | undefined;
-  #isExecuted = false;
+  /** No more of the request follows. */
+  #isRead = false;
   #isPaused = false;
   #isOver = false;
 
-  constructor(
-    application: Application,
-    context: AttemptContext,
-    request: RequestHead,
-    observer: ExchangeObserver,
-  ) {
+  constructor(application: Application, context: Attempt, request: Asked, observer: Answering) {
     this.#application = application;
     this.#context = context;
     this.#observer = observer;
@@ -81,11 +82,18 @@ class Serving implements Exchange {
   }
 
   endBody(trailers: RawHeaders): void {
-    if (this.#isOver || this.#isExecuted) return;
-    this.#isExecuted = true;
+    if (this.#isRead) return;
+    this.#isRead = true;
+    const flaw = this.#reader?.end(trailers) ?? `no request was sent for ${this.#path}`;
+    if (!this.isExecuted) this.execute(flaw);
+    else if (flaw !== "") this.#application.onExecute(this.#context, this.#status, flaw);
+  }
+
+  /** If it is called before `endBody`, the response does not wait for the request. */
+  execute(flaw = ""): void {
+    this.isExecuted = true;
     const { clock, mode } = this.#application;
     const status = mode === "errors" ? FAILED : this.#status;
-    const flaw = this.#reader?.end(trailers) ?? `no request was sent for ${this.#path}`;
     this.#application.onExecute(this.#context, status, flaw);
     if (mode === "hangs") return;
     const delayMs = mode === "slow" ? SLOW_MS : SERVICE_MS;
@@ -93,7 +101,7 @@ class Serving implements Exchange {
   }
 
   cancel(): void {
-    this.#isOver = true;
+    this.#isOver = this.#isRead = true;
     this.#timer?.cancel();
     this.#writer?.pause();
   }

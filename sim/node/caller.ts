@@ -5,7 +5,6 @@
 
 import type { ExchangeObserver } from "../../core/ends/exchange.ts";
 import { openExchange } from "../../core/ends/memory-client.ts";
-import type { GrapevineError } from "../../core/errors.ts";
 import type { RequestHead } from "../../core/http/message.ts";
 import { serviceKey } from "../../core/names.ts";
 import {
@@ -34,42 +33,60 @@ export interface Question {
   readonly workload?: string | undefined;
 }
 
+export interface ResponseObserver extends Pick<ExchangeObserver, "onBody" | "onEnd"> {
+  onHead(head: { readonly status: number }): void;
+  onError(error: { readonly short: string }): void;
+}
+
 /** `onOver` is called once. */
 export function ask(
   agent: SimAgent,
   question: Question,
   onOver: (isAnswered: boolean) => void,
 ): void {
-  const { fleet, host, node } = agent;
-  const { service, key, isIdempotent, payload, workload } = question;
-  const body = requestContent(payload);
+  const { fleet, host, wire } = agent;
+  const { service, isIdempotent, payload } = question;
   const reader = new PayloadReader(responseContent(payload));
   let ends = 0;
   let status = 0;
   let request = "";
-  const end = (error: GrapevineError | undefined, flaw: string) => {
+  const end = (error: string, flaw: string) => {
     ends += 1;
     if (ends === 1) onOver(isAnswer(error, service));
-    fleet.emit({
-      kind: "outcome",
-      node: host.index,
-      request,
-      status,
-      error: error?.short ?? "",
-      flaw,
-    });
+    fleet.emit({ kind: "outcome", node: host.index, request, status, error, flaw });
   };
-  const observer: ExchangeObserver = {
-    onRequestDrain: () => writer.resume(),
-    onInformational: () => {},
+  const observer: ResponseObserver = {
     onHead: (answer) => {
       status = answer.status;
     },
     onBody: (chunk) => reader.add(chunk),
-    onEnd: (trailers) => end(undefined, reader.end(trailers)),
-    onError: (error) => end(error, reader.flaw),
+    onEnd: (trailers) => end("", reader.end(trailers)),
+    onError: ({ short }) => end(short, reader.flaw),
   };
-  const opened = openExchange(
+  const onOpened = (id: string) => {
+    request = id;
+    fleet.emit({
+      kind: "request",
+      node: host.index,
+      request,
+      isIdempotent,
+      service: `default/${service}`,
+      ...(wire && { isOnSockets: true }),
+    });
+  };
+  if (wire === undefined) sendInMemory(agent, question, observer, onOpened);
+  else onOpened(wire.callers.send(question, observer));
+}
+
+function sendInMemory(
+  { node }: SimAgent,
+  question: Question,
+  observer: ResponseObserver,
+  onOpened: (request: string) => void,
+): void {
+  const { service, key, payload, workload } = question;
+  const body = requestContent(payload);
+  const { requestId, exchange } = openExchange(
     node.requests,
     {
       head: headOf(question, body),
@@ -80,17 +97,9 @@ export function ask(
       deadlineLeftMs: DEADLINE_MS,
       destination: { ...DESTINATION, service: serviceKey("default", service) },
     },
-    observer,
+    { ...observer, onRequestDrain: () => writer.resume(), onInformational: () => {} },
   );
-  request = opened.requestId;
-  fleet.emit({
-    kind: "request",
-    node: host.index,
-    request,
-    isIdempotent,
-    service: `default/${service}`,
-  });
-  const { exchange } = opened;
+  onOpened(requestId);
   const writer = new PayloadWriter(
     body,
     (chunk) => {
@@ -102,10 +111,9 @@ export function ask(
 }
 
 /** A policy that refuses is an answer, too. */
-function isAnswer(error: GrapevineError | undefined, service: string): boolean {
-  if (error === undefined || (error.short === "overloaded" && service === LIMITED_SERVICE))
-    return true;
-  return ["rate_limited", "access_denied"].includes(error.short);
+function isAnswer(error: string, service: string): boolean {
+  if (error === "" || (error === "overloaded" && service === LIMITED_SERVICE)) return true;
+  return ["rate_limited", "access_denied"].includes(error);
 }
 
 function headOf({ service, isIdempotent, payload }: Question, content: Content): RequestHead {

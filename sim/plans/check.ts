@@ -2,8 +2,10 @@
  * Validates plan files. Unknown fields are refused as well: they are usually misspelt, and a run
  * without the intended fault would prove something else.
  */
+import { SERVICE_PROTOCOLS } from "../../core/types.ts";
 import { MEMBERSHIP_PRESETS } from "../../membership/detector/config.ts";
 import { LATENCY_MODELS } from "../network/latency.ts";
+import type { PlanEvent } from "./event.ts";
 import { DRIFT_PPM_MAX, faultOfEvents } from "./event-check.ts";
 import * as values from "./values.ts";
 import { AMOUNT, COUNT, optional, type Rule, type Rules, SHARE } from "./values.ts";
@@ -40,6 +42,7 @@ const PLAN: Rules = {
   clockOffsetMs: COUNT,
   clockDriftPpm: values.whole(0, DRIFT_PPM_MAX),
   workload: OBJECT,
+  wire: optional(OBJECT),
   events: LIST,
   broken: optional(LIST),
 };
@@ -66,6 +69,13 @@ const WORKLOAD: Rules = {
   guardedPerSecond: optional(AMOUNT),
 };
 
+const WIRE: Rules = {
+  protocols: values.listOf(values.oneOf(...SERVICE_PROTOCOLS), 1),
+  http2: SHARE,
+  quirks: SHARE,
+  bufferBytes: values.whole(1_024),
+};
+
 /** The reason why a value is not a valid plan; undefined if it is. */
 export function faultOfPlan(value: unknown): string | undefined {
   if (!values.isObject(value)) return "it is not an object";
@@ -78,6 +88,7 @@ export function faultOfPlan(value: unknown): string | undefined {
     faultOfNetwork(value["network"], bounds.zones) ??
     values.faultOfFields(value["workload"], WORKLOAD, "workload.") ??
     faultOfEvents(value["events"], bounds) ??
+    faultOfWire(value["wire"], value["events"] as readonly PlanEvent[]) ??
     faultOfBroken(value["broken"] ?? [], bounds.nodes)
   );
 }
@@ -109,6 +120,12 @@ function faultOfNetwork(value: unknown, zones: number): string | undefined {
     values.faultOfFields(sameZone, PATH, "network.sameZone.") ??
     values.faultOfFields(otherZone, PATH, "network.otherZone.")
   );
+}
+
+function faultOfWire(wire: unknown, events: readonly PlanEvent[]): string | undefined {
+  if (wire !== undefined) return values.faultOfFields(wire, WIRE, "wire.");
+  const at = events.findIndex(({ kind }) => kind === "sockets");
+  return at < 0 ? undefined : `"events[${at}]" affects sockets, but "wire" is missing`;
 }
 
 function faultOfBroken(value: unknown, nodes: number): string | undefined {

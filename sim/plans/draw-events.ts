@@ -152,7 +152,7 @@ function drawEvent(
 function drawLate(
   draws: Draws,
   late: Draws,
-  kind: "half-open" | "overload" | "zone" | "swizzle" | "join" | "swap",
+  kind: "half-open" | "overload" | "zone" | "swizzle" | "join" | "swap" | "sockets",
   atMs: number,
   node: number,
   { nodes, zones }: Shape,
@@ -163,6 +163,8 @@ function drawLate(
       return { atMs, kind, node, other: (node + draws.between(1, nodes)) % nodes };
     case "swap":
       return { atMs, kind, node, other: (node + draws.between(1, nodes)) % nodes, forMs };
+    case "sockets":
+      return { atMs, kind, node, forMs, mode: late.pick(["drops", "drops", "refuses"]) };
     case "overload":
       return { atMs, kind, node, forMs, requestsPerSecond: late.pick([50, 200]) };
     case "zone":

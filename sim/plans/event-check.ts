@@ -59,6 +59,7 @@ function rulesOf({ nodes, zones }: Bounds): Readonly<Record<PlanEventKind, Rules
     clock: { node, stepMs, driftPpm },
     disk: { ...aWhile, mode: optional(oneOf("full", "slow", "torn")) },
     application: { ...aWhile, mode: oneOf("errors", "slow", "hangs") },
+    sockets: { ...aWhile, mode: oneOf("drops", "refuses") },
     byzantine: { ...aWhile, behaviour: oneOf(...BYZANTINE_BEHAVIOURS) },
     clone: aWhile,
     register: instance,

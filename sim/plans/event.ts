@@ -156,6 +156,13 @@ export type PlanEvent = {
       readonly forMs: number;
       readonly mode: "errors" | "slow" | "hangs";
     }
+  /** The instances on the node drop their connections, or refuse new ones. Only with `wire`. */
+  | {
+      readonly kind: "sockets";
+      readonly node: number;
+      readonly forMs: number;
+      readonly mode: "drops" | "refuses";
+    }
   | {
       readonly kind: "byzantine";
       readonly node: number;

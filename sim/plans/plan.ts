@@ -4,6 +4,7 @@
  * from the plan and its seed, so a plan can be saved, shared, shrunk and run again.
  */
 import { GrapevineError } from "../../core/errors.ts";
+import type { RegisteredProtocol } from "../../core/types.ts";
 import type { NetworkShape } from "../network/paths.ts";
 import { faultOfPlan } from "./check.ts";
 import type { PlanEvent } from "./event.ts";
@@ -41,6 +42,18 @@ export interface WorkloadPlan {
   readonly guardedPerSecond?: number;
 }
 
+/** Applications exchange bytes with their agents over simulated sockets. */
+export interface WirePlan {
+  /** What the services s0, s1, … speak, in turn. */
+  readonly protocols: readonly RegisteredProtocol[];
+  /** Share of the requests that callers send in HTTP/2, unless their service speaks "tcp". */
+  readonly http2: number;
+  /** Share of the requests with each of the quirks in sim/wire/applications.ts. */
+  readonly quirks: number;
+  /** What the kernel buffers for each direction of a connection. */
+  readonly bufferBytes: number;
+}
+
 export interface Plan {
   readonly version: number;
   readonly seed: number;
@@ -69,6 +82,8 @@ export interface Plan {
   readonly clockOffsetMs: number;
   readonly clockDriftPpm: number;
   readonly workload: WorkloadPlan;
+  /** Without it, applications use memory ends, above HTTP. */
+  readonly wire?: WirePlan;
   readonly events: readonly PlanEvent[];
   /**
    * Machines that stay broken when all other faults are healed; the other nodes must still
@@ -89,6 +104,16 @@ export interface Broken {
 /** Machines are assigned to the zones in turn. */
 export function zoneOf({ zones }: Plan, node: number): number {
   return node % zones;
+}
+
+/** `service` is in the namespace "default". */
+export function protocolOf({ wire }: Plan, service: string): RegisteredProtocol {
+  return wire?.protocols[Number(service.slice(1)) % wire.protocols.length] ?? "http";
+}
+
+/** The same plan with memory ends. */
+export function withoutWire({ wire: _, ...plan }: Plan): Plan {
+  return { ...plan, events: plan.events.filter(({ kind }) => kind !== "sockets") };
 }
 
 /** Parses a plan; throws `invalid_argument` with the fault and its position. */

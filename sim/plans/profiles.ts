@@ -4,11 +4,12 @@
  * random, so that correctness never depends on one lucky setting.
  */
 import { GrapevineError } from "../../core/errors.ts";
+import { SERVICE_PROTOCOLS } from "../../core/types.ts";
 import { Draws } from "../engine/draws.ts";
 import { delaysBetween, LATENCY_MODELS, REGIONS } from "../network/latency.ts";
 import type { NetworkShape, PathShape } from "../network/paths.ts";
 import { drawEvents, drawRollingRestart, type Shape } from "./draw-events.ts";
-import { type Broken, PLAN_VERSION, type Plan, type PlanEvent } from "./plan.ts";
+import { type Broken, PLAN_VERSION, type Plan, type PlanEvent, type WirePlan } from "./plan.ts";
 
 export const PROFILES = [
   "calm",
@@ -21,6 +22,7 @@ export const PROFILES = [
   "byzantine",
   "large",
   "mixed",
+  "wire",
 ] as const;
 export type Profile = (typeof PROFILES)[number];
 
@@ -138,6 +140,25 @@ const RECIPES: Readonly<Record<Profile, Recipe>> = {
       starve: 0.5,
     },
   },
+  wire: {
+    ...QUIET,
+    // Few nodes, so that connections are shared and reused.
+    nodes: 6,
+    minutes: 2,
+    rates: {
+      ...QUIET.rates,
+      sockets: 4,
+      application: 1,
+      crash: 0.5,
+      leave: 0.5,
+      pause: 1,
+      slow: 0.5,
+      partition: 0.3,
+      path: 0.7,
+      reset: 2,
+      "half-open": 0.3,
+    },
+  },
 };
 
 /** Throws `invalid_argument` for an unknown profile. */
@@ -182,7 +203,7 @@ export function drawPlan(choice: ProfileChoice): Plan {
       keyed: 0.5,
       unsafe: 0.3,
       services: countServices(nodes, shape.zones),
-      requestsPerSecond: draws.pick([2, 5, 10]),
+      requestsPerSecond: draws.pick(profile === "wire" ? [20, 50] : [2, 5, 10]),
       burstsPerSecond: isCalm || nodes > 64 ? 0 : draws.pick([0, 1, 3]),
       ...drawBurstSize(seed),
       ...drawLimit(seed, nodes),
@@ -192,6 +213,7 @@ export function drawPlan(choice: ProfileChoice): Plan {
       callsPerSecond: nodes > CALLING_NODES_MAX ? 0 : late.pick([0, 2, 5]),
       ...(isFormed ? { callers: FORMED_CALLERS } : {}),
     },
+    ...(profile === "wire" ? { wire: drawWire(seed) } : {}),
     events: sorted([...drawEvents(draws, late, shape), ...rolling]),
     broken: isCalm ? [] : drawBroken(late, nodes),
   };
@@ -224,6 +246,18 @@ function drawLimit(seed: number, nodes: number): { limitPerSecond?: number } {
 function drawGuard(seed: number, nodes: number): { guardedPerSecond?: number } {
   const isGuarded = nodes <= CALLING_NODES_MAX && new Draws(seed, 0x94a2d).chance(0.25);
   return isGuarded ? { guardedPerSecond: 5 } : {};
+}
+
+function drawWire(seed: number): WirePlan {
+  const draws = new Draws(seed, 0x317e);
+  const first = draws.between(0, SERVICE_PROTOCOLS.length - 1);
+  return {
+    // The first service gets the bursts.
+    protocols: [...SERVICE_PROTOCOLS.slice(first), ...SERVICE_PROTOCOLS.slice(0, first)],
+    http2: draws.pick([0.1, 0.5, 0.9]),
+    quirks: draws.pick([0.02, 0.1, 0.3]),
+    bufferBytes: draws.pick([8, 64, 1_024]) * 1_024,
+  };
 }
 
 function drawParameters(draws: Draws, profile: Profile): Record<string, number> {

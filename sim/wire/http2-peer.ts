@@ -55,7 +55,7 @@ export class Http2Peer {
     this.send(FRAME.settings, 0, 0, Buffer.concat(entries));
   }
 
-  send(type: number, flags: number, stream: number, payload: Buffer = Buffer.alloc(0)): void {
+  send(type: number, flags: number, stream: number, payload: Uint8Array = Buffer.alloc(0)): void {
     this.#socket.write(encodeFrame(type, flags, stream, payload));
   }
 

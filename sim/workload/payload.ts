@@ -28,6 +28,8 @@ export interface Content {
 /** More than the initial window of a stream on a link, which is 64 KiB. */
 export const LARGE_BYTES = 65 * 1_024;
 const BYTES_MAX = 200 * 1_024;
+/** More than the largest window of a stream, which is 512 KiB. */
+const HUGE_BYTES_MAX = 3 * BYTES_MAX;
 const SMALL_BYTES_MAX = 1_024;
 const LARGE_SHARE = 0.1;
 
@@ -52,6 +54,12 @@ export function drawBytes(key: number, counter: number): number {
   return LARGE_BYTES + Math.floor((draw / LARGE_SHARE) * (BYTES_MAX - LARGE_BYTES));
 }
 
+/** The same, but a quarter of the large bodies is large enough to fill the buffers of sockets as well. */
+export function drawWireBytes(key: number, counter: number): number {
+  const bytes = drawBytes(key, counter);
+  return bytes >= LARGE_BYTES && bytes % 4 === 0 ? bytes * (HUGE_BYTES_MAX / BYTES_MAX) : bytes;
+}
+
 export function pathOf({ id, requestBytes, responseBytes }: Payload): string {
   return `/${id}/${requestBytes}/${responseBytes}`;
 }
@@ -60,7 +68,7 @@ export function pathOf({ id, requestBytes, responseBytes }: Payload): string {
 export function payloadOf(path: string): Payload | undefined {
   const numbers = /^\/(\d+)\/(\d+)\/(\d+)$/.exec(path)?.slice(1).map(Number);
   const [id = 0, requestBytes = 0, responseBytes = 0] = numbers ?? [];
-  const isKnown = numbers !== undefined && Math.max(requestBytes, responseBytes) <= BYTES_MAX;
+  const isKnown = numbers !== undefined && Math.max(requestBytes, responseBytes) <= HUGE_BYTES_MAX;
   return isKnown ? { id, requestBytes, responseBytes } : undefined;
 }
 
@@ -167,7 +175,8 @@ export class PayloadReader {
     const { bytes, trailers: expected } = this.#content;
     if (this.#flaw !== "") return this.#flaw;
     if (this.#at < bytes.length) return `the body ends after ${this.#at} of ${bytes.length} bytes`;
-    if (trailers.length + expected.length === 0 || trailers.join() === expected.join()) return "";
+    // HTTP/2 has names in lower case.
+    if (trailers.join().toLowerCase() === expected.join().toLowerCase()) return "";
     return `the trailers are "${trailers.join()}", not "${expected.join()}"`;
   }
 }

@@ -5,7 +5,7 @@
  */
 import { drawBelow, drawFloat, streamKey } from "../engine/draws.ts";
 import { type Plan, zoneOf } from "../plans/plan.ts";
-import { drawBytes, type Payload } from "./payload.ts";
+import { drawBytes, drawWireBytes, type Payload } from "./payload.ts";
 
 /** Number of draws reserved for each request. */
 const STRIDE = 8;
@@ -25,10 +25,11 @@ export interface DrawnRequest {
 }
 
 /** `number` starts at 1. The plan must send requests to at least one service. */
-export function drawRequest({ seed, nodes, workload }: Plan, number: number): DrawnRequest {
+export function drawRequest({ seed, nodes, workload, wire }: Plan, number: number): DrawnRequest {
   const stream = streamKey(seed, 0x30ad);
   const at = number * STRIDE;
   const meanUs = 1_000_000 / workload.requestsPerSecond;
+  const drawLength = wire === undefined ? drawBytes : drawWireBytes;
   const isKeyed = drawFloat(stream, at + 3) < workload.keyed;
   const kind = drawFloat(stream, at + 5);
   return {
@@ -39,8 +40,8 @@ export function drawRequest({ seed, nodes, workload }: Plan, number: number): Dr
     isIdempotent: kind >= workload.unsafe,
     payload: {
       id: number,
-      requestBytes: kind < workload.unsafe + PUT_SHARE ? drawBytes(stream, at + 6) : 0,
-      responseBytes: drawBytes(stream, at + 7),
+      requestBytes: kind < workload.unsafe + PUT_SHARE ? drawLength(stream, at + 6) : 0,
+      responseBytes: drawLength(stream, at + 7),
     },
   };
 }

@@ -15,6 +15,7 @@ import { GUARDED_SERVICE, TRUSTED_WORKLOAD } from "../node/guarded.ts";
 import type { Host } from "../node/host.ts";
 import { LIMITED_SERVICE } from "../node/limited.ts";
 import { callTally } from "../node/tally.ts";
+import { type Plan, protocolOf } from "../plans/plan.ts";
 import { LARGE_BYTES } from "./payload.ts";
 import { type DrawnRequest, drawRequest, furnished } from "./requests.ts";
 
@@ -70,7 +71,7 @@ export class Workload {
     }
     for (const { service, id } of own) {
       const key = `default/${service}/${id}`;
-      host.disk.putRegistration(key, instanceOf(service, id));
+      host.disk.putRegistration(key, instanceOf(plan, service, id));
       this.#fleet.emit({ kind: "registered", node: host.index, instance: key });
     }
   }
@@ -194,12 +195,12 @@ export class Workload {
 
   /** An application registers or removes an instance. */
   registration(event: EventOf<"register" | "deregister">): void {
-    const { world, hosts } = this.#fleet;
+    const { world, hosts, plan } = this.#fleet;
     const { agent } = hosts[event.node] as Host;
     if (agent === undefined || agent.lane.isPaused || agent.node.isLeaving) return;
     const { service, id, kind } = event;
     world.plan(world.now, agent.lane, "workload", () => {
-      if (kind === "register") agent.register(instanceOf(service, id));
+      if (kind === "register") agent.register(instanceOf(plan, service, id));
       else agent.deregister(`default/${service}/${id}`);
     });
   }
@@ -263,12 +264,12 @@ export class Workload {
   }
 }
 
-function instanceOf(service: string, id: string): InstanceEntry {
+function instanceOf(plan: Plan, service: string, id: string): InstanceEntry {
   return {
     namespace: "default",
     name: service,
     id,
-    protocol: "http",
+    protocol: protocolOf(plan, service),
     ports: [80],
     address: "127.0.0.1:8080",
     version: "",

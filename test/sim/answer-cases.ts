@@ -1,8 +1,27 @@
 /** Traces for the checkers of the responses that callers receive. */
 import type { TraceEvent } from "../../sim/trace.ts";
-import { type Case, called, executed, fault, outcome, request, running, S } from "./hand-made.ts";
+import {
+  type Case,
+  called,
+  executed,
+  fault,
+  outcome,
+  record,
+  request,
+  running,
+  S,
+  settled,
+} from "./hand-made.ts";
 
 const flawed = (event: TraceEvent): TraceEvent => ({ ...event, flaw: "cut" }) as TraceEvent;
+
+const inUse = (requests: number) => ({ ...settled("i"), inUse: { requests } }) as TraceEvent;
+/** A request on sockets to an instance on n1 times out. */
+const stalled = [
+  { ...request(40 * S), isOnSockets: true },
+  { ...outcome(50 * S), error: "timeout" },
+  record(51 * S, 1),
+] as TraceEvent[];
 
 /** A turn of the actor "a" returns `total`. */
 const returned = (at: number, call: string, total: number): TraceEvent => ({
@@ -75,6 +94,12 @@ export const answerCases: readonly Case[] = [
     [request(0), { ...outcome(S), error: "unreachable" } as TraceEvent],
   ],
   ["S-R8", [request(0), flawed(executed(1, 1))], [request(0), executed(1, 1)]],
+  ["S-R9", [inUse(1)], [inUse(0)]],
+  [
+    "L-R10",
+    [...running, fault(39 * S, true, "application hangs", [2]), ...stalled],
+    [...running, fault(39 * S, true, "application hangs", [1]), ...stalled],
+  ],
   ["S-A8", [returned(1, "c", 4), answeredNothing], [returned(1, "c", 4), answered(2, "c", 4)]],
   ["S-A8", [returned(1, "c", 4), answered(2, "c", 5)], [returned(1, "c", 4), answered(2, "c", 4)]],
   [

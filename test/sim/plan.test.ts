@@ -77,6 +77,12 @@ describe("a plan file", () => {
       { events: [{ ...drift, driftPPM: 5 }] },
       '"driftPPM" is unknown; known are',
     ],
+    ["sockets without protocols", { wire: { protocols: [] } }, '"wire.protocols" is []'],
+    [
+      "a fault of sockets that it does not have",
+      { events: [{ atMs: 1, kind: "sockets", node: 1, forMs: 1, mode: "drops" }] },
+      '"events[0]" affects sockets, but "wire" is missing',
+    ],
     ["a field that plans lack", { colour: "red" }, '"colour" is unknown'],
     ["a node that breaks in an unknown way", { broken: [{ node: 1, how: "x" }] }, "broken[0].how"],
   ])("is refused with %s, before anything runs", (_what, change, message) => {

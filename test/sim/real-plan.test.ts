@@ -14,6 +14,14 @@ describe("the part of a plan that a host allows", () => {
     expect(notes).toEqual(expect.arrayContaining(["bursts of requests", "actor calls"]));
   });
 
+  it("has no simulated sockets", () => {
+    const events = [{ atMs: 1, kind: "sockets", node: 0, forMs: 1, mode: "drops" }] as const;
+    const wired = drawPlan({ profile: "wire", seed: 1, nodes: 4, minutes: 1 });
+    const { plan, leftOut, notes } = realPlan({ ...wired, events });
+    expect([plan.wire, plan.events, leftOut]).toEqual([undefined, [], { sockets: 1 }]);
+    expect(notes.join()).toContain("simulated sockets");
+  });
+
   it("names what it leaves out", () => {
     const disk = { atMs: 1, kind: "disk", node: 0, forMs: 1 } as const;
     const clock = { atMs: 1, kind: "clock", node: 0 } as const;

@@ -6,10 +6,11 @@
 
 import net from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
-import type {
-  ClientContext,
-  ConnectionLimits,
-  ListenedConnection,
+import {
+  type ClientContext,
+  CONNECTION_LIMITS,
+  type ConnectionLimits,
+  type ListenedConnection,
 } from "../../core/ends/client-context.ts";
 import { HttpClient } from "../../core/ends/http-client.ts";
 import { TcpClient, type TcpMode } from "../../core/ends/tcp-client.ts";
@@ -49,12 +50,7 @@ export interface ListenerLimits extends ConnectionLimits {
   readonly connectionsMax: number;
 }
 
-export const LISTENER_LIMITS: ListenerLimits = {
-  headTimeoutMs: 10_000,
-  idleTimeoutMs: 75_000,
-  halfCloseGraceMs: 1_000,
-  connectionsMax: 10_000,
-};
+export const LISTENER_LIMITS: ListenerLimits = { ...CONNECTION_LIMITS, connectionsMax: 10_000 };
 
 interface CommonOptions {
   readonly host: string;

@@ -6,15 +6,16 @@ import type { CreateChecker } from "../checker.ts";
 const DEADLINE_US = 10_050_000;
 
 export const futileRetry: CreateChecker = () => {
-  const open = new Map<string, { readonly at: number; readonly isIdempotent: boolean }>();
+  const open = new Map<string, { readonly until: number; readonly isIdempotent: boolean }>();
   return {
     name: "S-T3",
     statement:
       "no request is retried after its deadline, or if it may have run and must not run twice",
     countsCases: true,
     on: {
-      request: ({ at, request, isIdempotent }) => {
-        open.set(request, { at, isIdempotent });
+      request: ({ at, request, isIdempotent, isOnSockets }) => {
+        const until = isOnSockets ? Number.POSITIVE_INFINITY : at + DEADLINE_US;
+        open.set(request, { until, isIdempotent });
       },
       record: ({ node, request, service, attempts }, report) => {
         const known = open.get(request);
@@ -23,7 +24,7 @@ export const futileRetry: CreateChecker = () => {
         report.judged();
         const mayRetry = known?.isIdempotent ?? !isActorRecord(service);
         for (const [index, { at, executed, instance }] of attempts.entries()) {
-          if (known !== undefined && at - known.at > DEADLINE_US) {
+          if (known !== undefined && at > known.until) {
             report(`n${node} tried ${request} at ${instance} after its deadline`, [node]);
           }
           const isLast = index === attempts.length - 1;

@@ -1,7 +1,11 @@
 /** Two nodes with a link between them, clients at the first and instances at both, all in memory. */
 
 import { type ArrivalPolicy, Arrivals } from "../../../core/arrival.ts";
-import type { ClientContext, ListenedConnection } from "../../../core/ends/client-context.ts";
+import {
+  type ClientContext,
+  CONNECTION_LIMITS,
+  type ListenedConnection,
+} from "../../../core/ends/client-context.ts";
 import { Gate, type LocalInstance } from "../../../core/ends/gate.ts";
 import { HttpClient } from "../../../core/ends/http-client.ts";
 import { POOL_DEFAULTS } from "../../../core/ends/instance-pool.ts";
@@ -82,7 +86,7 @@ export class Mesh {
     });
     this.#context = {
       name: "proxy",
-      limits: { headTimeoutMs: 10_000, idleTimeoutMs: 75_000, halfCloseGraceMs: 1_000 },
+      limits: CONNECTION_LIMITS,
       isDraining: false,
       isRetiring: false,
       protocolOf: (service) => this.#protocols[service],
