@@ -3,6 +3,7 @@
  * instances. It reads the newest view and the policies in force, and knows nothing else of the control loop:
  * an agent may run several of them, each in a thread of its own.
  */
+import { isHandoverMessage } from "../../core/actors/handover/messages.ts";
 import { Arrivals } from "../../core/arrival.ts";
 import { type Entrance, Gate, type LocalInstance } from "../../core/ends/gate.ts";
 import type { LinkConfig } from "../../core/link/config.ts";
@@ -139,6 +140,9 @@ export class DataNode<Instance extends LocalInstance> {
       ...(options.linkConfig === undefined ? {} : { config: options.linkConfig }),
       acceptStream,
       onCall: options.onCall,
+      shared: options.shared,
+      // Without a reply, a host may start an actor that is still running elsewhere.
+      isVital: isHandoverMessage,
       report: (event) => listener.onLinkEvent(event),
     });
     this.routingPolicies = (options.policies ?? createRoutingPolicies)(random.fork("policies"));

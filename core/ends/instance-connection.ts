@@ -69,7 +69,8 @@ export class InstanceConnection implements ConnHandler, Server {
   abandon(): void {
     const isTunnel = this.#body.kind === BODY_TUNNEL || this.served?.isTunnel === true;
     this.served = undefined;
-    this.#leave(isTunnel);
+    // What still waits for the server no longer counts as held, so it must not linger.
+    this.#leave(isTunnel || this.conn.queuedBytes > 0);
   }
 
   onWhole(): void {

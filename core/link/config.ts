@@ -38,7 +38,7 @@ export interface LinkConfig {
   readonly streamsMax: number;
   /** Calls that the peer may have pending at once. 16,384 */
   readonly callsMax: number;
-  /** Bytes of calls and request bodies held for one peer; further ones are refused. 32 MiB */
+  /** Bytes of calls and request bodies held for one peer, in all threads: see held-bytes.ts. 32 MiB */
   readonly heldBytesPerPeerMax: number;
   /** The same for all peers together. 256 MiB */
   readonly heldBytesMax: number;

@@ -5,10 +5,10 @@
 import type { GrapevineError } from "../errors.ts";
 import { type AcceptStream, Carrier } from "../stream/carrier.ts";
 import { FLAG_END } from "../stream/frames.ts";
-import type { Stream, StreamEnd } from "../stream/stream.ts";
+import { type Stream, type StreamEnd, WINDOW_BYTES_MAX } from "../stream/stream.ts";
 import type { NodeId } from "../types.ts";
 import { FRAME } from "./frames.ts";
-import type { HeldBytes } from "./held-bytes.ts";
+import { type HeldBytes, SMALL_BYTES } from "./held-bytes.ts";
 import type { Lane } from "./lane.ts";
 
 /** The part of a link that its streams need. */
@@ -25,13 +25,13 @@ export interface CarrierHost {
   /** Sends the run without queueing it. Returns false if it has to wait. */
   sendAhead(run: Uint8Array): boolean;
   /** Returns the reason to refuse a new stream of the peer, if any. */
-  refusalOf(hasBody: boolean): GrapevineError | undefined;
+  streamRefusal(): GrapevineError | undefined;
   throwLater(error: unknown): void;
 }
 
 const LARGE_RUN_BYTES = 16 * 1024;
-/** Whole requests up to this size are served even if the peer has used up its budget of bytes. */
-const SMALL_REQUEST_BYTES = 4 * 1024;
+/** Uploads whose readers keep up never stop. All streams of a link then have a quarter of the peer's limit. */
+const WINDOW_BYTES_MIN = 4 * 1024;
 /** Bodies wait while the link has more unsent bytes than this. */
 const FULL_BYTES = 64 * 1024;
 
@@ -43,6 +43,8 @@ export class LinkCarrier extends Carrier {
   #opened: Stream[] = [];
   /** Position in the lane behind the last frame of a stream that the peer has opened. */
   answeredUpTo = 0;
+  /** No stream that the peer has opened has a wider window. */
+  #widestBytes = WINDOW_BYTES_MAX;
 
   constructor(host: CarrierHost, lane: Lane, owner: { readonly acceptStream: AcceptStream }) {
     super(host.peer);
@@ -65,8 +67,24 @@ export class LinkCarrier extends Carrier {
     if (stream.isServed) this.#host.held.add(this.peer, bytes);
   }
 
-  override excess(stream: Stream): GrapevineError | undefined {
-    return stream.isServed ? this.#host.held.excess(this.peer) : undefined;
+  override onHeld(stream: Stream): GrapevineError | undefined {
+    if (!stream.isServed) return undefined;
+    const limit = this.windowLimit(stream);
+    if (limit < this.#widestBytes) {
+      this.#widestBytes = limit;
+      for (const served of this.servedStreams()) served.narrow(limit);
+    }
+    return this.#host.held.excess(this.peer);
+  }
+
+  /** A power of two, so that all windows are narrowed only a few times while the budget fills. */
+  override windowLimit(stream: Stream): number {
+    if (!stream.isServed) return WINDOW_BYTES_MAX;
+    const share = this.#host.held.windowBytes(this.peer) / Math.max(1, this.servedSize);
+    let limit = WINDOW_BYTES_MAX;
+    while (limit > share && limit > WINDOW_BYTES_MIN) limit /= 2;
+    this.#widestBytes = Math.max(this.#widestBytes, limit);
+    return limit;
   }
 
   override takeFromPool(wanted: number): number {
@@ -103,12 +121,16 @@ export class LinkCarrier extends Carrier {
   }
 
   protected accept(stream: Stream, word: number, at: number, end: number): void {
-    const refusal = this.#host.refusalOf((word & FLAG_END) === 0 || end - at > SMALL_REQUEST_BYTES);
+    const isSmall = (word & FLAG_END) !== 0 && end - at <= SMALL_BYTES;
+    const refusal =
+      this.#host.streamRefusal() ??
+      (isSmall ? undefined : this.#host.held.refusal(this.peer, end - at));
     if (refusal !== undefined) {
       stream.reset(refusal);
       return;
     }
     this.lastServed = stream.id;
     this.#owner.acceptStream(stream, word, at, end);
+    if (!stream.hasGotEnd) stream.narrow(this.windowLimit(stream));
   }
 }

@@ -22,7 +22,7 @@ import { type AcceptStream, type Carrier, refuseStream } from "../stream/carrier
 import type { Millis, NodeId } from "../types.ts";
 import type { CallDone } from "./calls.ts";
 import { CALL_BYTES_MAX, LINK_DEFAULTS, type LinkConfig } from "./config.ts";
-import { HeldBytes } from "./held-bytes.ts";
+import { HeldBytes, type HeldBytesOptions } from "./held-bytes.ts";
 import { Link, type LinkOwner, type LinkSnapshot } from "./link.ts";
 import type { OnCall } from "./mux-owner.ts";
 import { type CarrierWaiter, PeerRecord } from "./peer-record.ts";
@@ -42,9 +42,8 @@ export type LinkEvent =
       readonly reason: CloseReason;
     };
 
-export interface LinksOptions {
+export interface LinksOptions extends HeldBytesOptions {
   readonly self: NodeId;
-  readonly clock: Clock;
   readonly random: Random;
   readonly transport: LinkTransport;
   /** Runs the callback once, at the end of the event-loop turn, to send what was queued in it. */
@@ -88,7 +87,7 @@ export class Links implements LinkListener, LinkOwner {
     this.#transport = options.transport;
     this.#schedule = options.flushSoon;
     this.#config = { ...LINK_DEFAULTS, ...options.config };
-    this.held = new HeldBytes(this.#config);
+    this.held = new HeldBytes(this.#config, options);
     this.#report = options.report;
     this.#transport.start(this);
   }

@@ -20,7 +20,7 @@ import {
   GO_AWAY_DRAIN,
   type Hello,
 } from "./frames.ts";
-import { type HeldBytes, judgedBytes } from "./held-bytes.ts";
+import type { HeldBytes } from "./held-bytes.ts";
 import { type CarrierHost, LinkCarrier } from "./link-carrier.ts";
 import type { MuxOwner } from "./mux-owner.ts";
 import { Outbox } from "./outbox.ts";
@@ -294,8 +294,8 @@ export class Mux implements FrameSink, CarrierHost {
     this.#owner.throwLater(error);
   }
 
-  refusalOf(hasBody: boolean): GrapevineError | undefined {
-    return this.#refusal(this.#isFull, "streams", hasBody ? 1 : 0);
+  streamRefusal(): GrapevineError | undefined {
+    return this.#refusal(this.#isFull, "streams");
   }
 
   /** FrameSink: well-formed frames from the peer. */
@@ -337,7 +337,7 @@ export class Mux implements FrameSink, CarrierHost {
   onCall(id: number, deadlineLeftMs: number, payload: Uint8Array): void {
     const { onCall } = this.#owner;
     const isFull = this.#served.size >= this.config.callsMax;
-    const refusal = this.#refusal(isFull, "calls", judgedBytes(payload));
+    const refusal = this.#refusal(isFull, "calls") ?? this.held.callRefusal(this.peer, payload);
     if (refusal !== undefined || onCall === undefined) {
       const error = refusal ?? new GrapevineError("unsupported", "this agent accepts no calls");
       this.#answer(id, error, undefined);
@@ -379,11 +379,10 @@ export class Mux implements FrameSink, CarrierHost {
     return this.carrier.lastServed;
   }
 
-  /** Returns why new work of the peer, with at least `bytes` bytes, is refused, if it is. */
-  #refusal(full: boolean, what: string, bytes: number): GrapevineError | undefined {
+  /** Returns why new work of the peer is refused, if it is. */
+  #refusal(full: boolean, what: string): GrapevineError | undefined {
     if (this.#refusing) return new GrapevineError("draining", "the agent is leaving");
-    if (full) return new GrapevineError("overloaded", `too many ${what} are open here`);
-    return bytes === 0 ? undefined : this.held.refusal(this.peer, bytes);
+    return full ? new GrapevineError("overloaded", `too many ${what} are open here`) : undefined;
   }
 
   #overloaded(why: string): GrapevineError {

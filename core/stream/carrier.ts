@@ -20,7 +20,7 @@ import {
   KIND_MASK,
   OPEN,
 } from "./frames.ts";
-import { Stream, type StreamEnd } from "./stream.ts";
+import { Stream, type StreamEnd, WINDOW_BYTES_MAX } from "./stream.ts";
 
 /** Accepts a stream opened by the peer. The bytes are the payload of its OPEN frame. */
 export type AcceptStream = (stream: Stream, word: number, at: number, end: number) => void;
@@ -201,9 +201,18 @@ export abstract class Carrier implements PageHolder {
   /** Reports a change in the number of body bytes that wait for their reader. */
   hold(_stream: Stream, _bytes: number): void {}
 
-  /** Returns an error if the stream must not hold any more. */
-  excess(_stream: Stream): GrapevineError | undefined {
+  /** A frame has arrived for a stream whose reader is behind. Returns an error if it must not hold any more. */
+  onHeld(_stream: Stream): GrapevineError | undefined {
     return undefined;
+  }
+
+  /** The widest window that the stream may grant now. */
+  windowLimit(_stream: Stream): number {
+    return WINDOW_BYTES_MAX;
+  }
+
+  protected servedStreams(): readonly Stream[] {
+    return this.#served.list();
   }
 
   /** Returns how much of `wanted` a window may grow by, out of the pool of all streams. */

@@ -20,7 +20,7 @@ export const INFORM = 3;
 export const DATA = 4;
 /** Aborts a stream. The error is encoded by core/link/failures.ts. */
 export const RESET = 5;
-/** Extends the sender's window by this many body bytes. */
+/** Adds this many body bytes to the sender's credit. A negative number takes credit back. */
 export const CREDIT = 6;
 
 export const KIND_MASK = 0xff;

@@ -24,7 +24,7 @@ export interface StreamEnd {
 /** Initial window of each direction. */
 const FIRST_WINDOW_BYTES = 64 * 1024;
 /** Windows grow up to this size while their reader keeps up and the carrier's pool allows it. */
-const GROWN_WINDOW_BYTES_MAX = 512 * 1024;
+export const WINDOW_BYTES_MAX = 512 * 1024;
 /** Allowed beyond the window: a retried request begins with everything that was kept of it. */
 const SLACK_BYTES = 128 * 1024;
 /** Longer bodies are split into frames of this size, so that streams take turns. */
@@ -48,6 +48,8 @@ export class Stream {
   #credit = FIRST_WINDOW_BYTES;
   /** The window granted to the peer. */
   #window = FIRST_WINDOW_BYTES;
+  /** The widest that it has been. The peer may have used it before it learned of a narrower one. */
+  #widest = FIRST_WINDOW_BYTES;
   /** Body bytes received for which no credit was returned yet. */
   #owed = 0;
   /** The part of them that was last reported as held. */
@@ -63,7 +65,7 @@ export class Stream {
     this.end = end;
   }
 
-  /** The number of body bytes that the next frame may contain. */
+  /** The number of body bytes that the next frame may contain; none if it is negative. */
   get room(): number {
     if (!this.carrier.hasRoomFor(this)) return 0;
     const room = Math.min(this.#credit, BODY_FRAME_BYTES);
@@ -159,12 +161,24 @@ export class Stream {
       this.pacer.wait(this);
       return;
     }
-    const wanted = Math.min(this.#window, GROWN_WINDOW_BYTES_MAX - this.#window);
-    const growth = this.carrier.takeFromPool(wanted);
+    const wanted = Math.min(2 * this.#window, this.carrier.windowLimit(this));
+    if (wanted > this.#widest) this.#widest += this.carrier.takeFromPool(wanted - this.#widest);
+    this.#grant(Math.min(wanted, this.#widest), this.#owed);
+  }
+
+  /** Takes credit back if the window is wider than this. */
+  narrow(windowBytes: number): void {
+    if (windowBytes >= this.#window || this.isClosed || this.hasGotEnd) return;
+    // What the reader has taken may fill the new window, and nothing else would return its credit.
+    this.#grant(windowBytes, this.#isHeldBack ? 0 : this.#owed - this.#held);
+  }
+
+  /** Changes the window, and returns the credit for `takenBytes`. */
+  #grant(windowBytes: number, takenBytes: number): void {
     const at = this.frame();
-    words[at >> 2] = this.#owed + growth;
-    this.#window += growth;
-    this.#owed = 0;
+    words[at >> 2] = takenBytes + windowBytes - this.#window;
+    this.#window = windowBytes;
+    this.#owed -= takenBytes;
     this.send(CREDIT, at + 4, 0);
   }
 
@@ -184,7 +198,7 @@ export class Stream {
     this.isClosed = true;
     this.#release();
     this.pacer?.forget(this);
-    this.carrier.giveToPool(this.#window - FIRST_WINDOW_BYTES);
+    this.carrier.giveToPool(this.#widest - FIRST_WINDOW_BYTES);
     this.carrier.forget(this);
   }
 
@@ -194,9 +208,10 @@ export class Stream {
       case OPEN:
         return "a stream opened twice";
       case CREDIT:
-        if (end - at !== 4 || (words[at >> 2] as number) < 0) return "a malformed credit";
+        if (end - at !== 4) return "a malformed credit";
         this.#credit += words[at >> 2] as number;
-        if (this.#credit > GROWN_WINDOW_BYTES_MAX) return "more credit than a window allows";
+        if (this.#credit > WINDOW_BYTES_MAX) return "more credit than a window allows";
+        if (this.#credit < -WINDOW_BYTES_MAX - SLACK_BYTES) return "more credit taken than given";
         this.wake();
         return undefined;
       case RESET:
@@ -207,9 +222,9 @@ export class Stream {
         this.hasGotEnd = (word & FLAG_END) !== 0;
     }
     this.end.onFrame(this, word, at, end);
-    if (this.#owed > this.#window + SLACK_BYTES) return "body bytes without credit";
+    if (this.#owed > this.#widest + SLACK_BYTES) return "body bytes without credit";
     this.#settle();
-    const excess = this.#held > 0 && !this.isClosed ? this.carrier.excess(this) : undefined;
+    const excess = this.#held > 0 && !this.isClosed ? this.carrier.onHeld(this) : undefined;
     if (excess !== undefined) {
       this.reset(excess);
       this.end.onLost(this, excess);

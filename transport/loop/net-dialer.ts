@@ -1,5 +1,6 @@
 /** Opens connections to instances and to servers outside the mesh, for the data path. */
 import type { Socket } from "node:net";
+import { SMALL_BYTES } from "../../core/link/held-bytes.ts";
 import type { Dialer } from "../../core/sockets.ts";
 import { dial, targetKey, targetName, type UpstreamTarget } from "../http/dial.ts";
 import { LocalEnds } from "../http/local-ends.ts";
@@ -11,6 +12,8 @@ export interface NetDialer extends Dialer<UpstreamTarget> {
 }
 
 const KEEP_ALIVE_PROBE_MS = 30_000;
+/** Less than this may wait in a socket without being counted as held. Node's default is a whole window. */
+const BUFFERING = { writableHighWaterMark: SMALL_BYTES };
 
 export function createNetDialer(): NetDialer {
   const ends = new LocalEnds();
@@ -28,6 +31,7 @@ export function createNetDialer(): NetDialer {
       dialConn((options) => {
         const socket = dial(target, {
           ...options,
+          ...BUFFERING,
           noDelay: true,
           keepAlive: true,
           keepAliveInitialDelay: KEEP_ALIVE_PROBE_MS,

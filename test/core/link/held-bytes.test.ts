@@ -2,10 +2,11 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import type { ExchangeObserver } from "../../../core/ends/exchange.ts";
 import type { CallDone } from "../../../core/link/calls.ts";
+import type { OnCall } from "../../../core/link/mux-owner.ts";
 import type { NodeId } from "../../../core/types.ts";
 import { type Accept, Notes, OK, REQUEST, World } from "./world.ts";
 
-const config = { heldBytesPerPeerMax: 10_000, heldBytesMax: 16_000 };
+const config = { heldBytesPerPeerMax: 20_000, heldBytesMax: 32_000 };
 const b = "b" as NodeId;
 let world: World;
 beforeEach(() => {
@@ -15,32 +16,41 @@ beforeEach(() => {
 type Node = ReturnType<World["node"]>;
 
 describe("calls waiting for a reply", () => {
-  it("are refused as not executed beyond a limit per peer and in total, unless they are small", () => {
-    const waiting: CallDone[] = [];
-    world.node("b", { config, onCall: (_peer, _payload, _leftMs, done) => waiting.push(done) });
-    const [a, c] = [world.node("a"), world.node("c")];
-    const ends: string[] = [];
-    const call = (from: Node, bytes: number) => {
-      const payload = new Uint8Array(bytes);
-      from.links.call(b, "b", payload, 60_000, (error) =>
-        ends.push(error === undefined ? "reply" : `${error.short} ${error.executed}`),
-      );
-      world.run(10);
-    };
-    call(a, 6_000);
-    call(a, 6_000);
-    expect([waiting.length, ends.splice(0)]).toEqual([1, ["overloaded no"]]);
-    call(a, 4_000);
-    call(a, 4_000);
-    expect([waiting.length, ends]).toEqual([3, []]);
-    call(c, 5_000);
-    expect([waiting.length, ends.splice(0)]).toEqual([3, ["overloaded no"]]);
-    for (const done of waiting.splice(0)) done(undefined, new Uint8Array(0));
+  const VITAL = 7;
+  let waiting: CallDone[];
+  beforeEach(() => {
+    waiting = [];
+    const onCall: OnCall = (_peer, _payload, _leftMs, done) => waiting.push(done);
+    world.node("b", { config, onCall, isVital: (payload) => payload[0] === VITAL });
+  });
+
+  /** Returns the error, or "held". */
+  function call(from: Node, bytes: number, kind = 0): string {
+    let end = "held";
+    from.links.call(b, "b", new Uint8Array(bytes).fill(kind), 60_000, (error) => {
+      end = `${error?.short} ${error?.executed}`;
+    });
     world.run(10);
-    expect(ends.splice(0)).toEqual(["reply", "reply", "reply"]);
-    call(a, 10_000);
-    call(c, 6_000);
-    expect([waiting.length, ends]).toEqual([2, []]);
+    return end;
+  }
+
+  it("are refused as not executed beyond half of the limit per peer and in total", () => {
+    const [a, c] = [world.node("a"), world.node("c")];
+    expect([call(a, 6_000), call(a, 6_000)]).toEqual(["held", "overloaded no"]);
+    expect([call(c, 5_000), call(c, 5_000), call(a, 4_100)]).toEqual([
+      "held",
+      "held",
+      "overloaded no",
+    ]);
+    for (const done of waiting.splice(0)) done(undefined, new Uint8Array(0));
+    expect([call(a, 10_000), call(c, 6_000)]).toEqual(["held", "held"]);
+  });
+
+  it("are refused later if they are small, and never if they are vital, too", () => {
+    const a = world.node("a");
+    const ends = [10_000, 4_000, 3_000, 4_000].map((bytes) => call(a, bytes));
+    expect(ends).toEqual(["held", "held", "held", "overloaded no"]);
+    expect([call(a, 4_000, VITAL), call(a, 5_000, VITAL)]).toEqual(["held", "overloaded no"]);
   });
 });
 
@@ -65,6 +75,9 @@ describe("bodies waiting for their reader", () => {
   }
 
   function send(from: Node, bytes: number): Notes {
+    // Otherwise the body would wait for the link, and be judged together with its head.
+    from.links.call(b, "b", new Uint8Array(0), 100, () => {});
+    world.run(10);
     const notes = new Notes();
     const request = { ...REQUEST, body: bytes };
     const exchange = from.open("b", request, notes);
@@ -96,6 +109,7 @@ describe("bodies waiting for their reader", () => {
     const node = world.node("b", { config, accept });
     const a = world.node("a");
     send(a, 12_000);
+    expect(send(a, 1_000).words).toEqual(["error overloaded no"]);
     node.links.failPeer(a.id, "test");
     world.run(5_000);
     expect(send(a, 1_000).words).toEqual(["head 200", "end"]);

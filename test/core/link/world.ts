@@ -3,7 +3,7 @@ import { assert } from "../../../core/assert.ts";
 import type { Exchange, ExchangeObserver } from "../../../core/ends/exchange.ts";
 import type { RawHeaders, RequestHead, ResponseHead } from "../../../core/http/message.ts";
 import type { LinkConfig } from "../../../core/link/config.ts";
-import { type LinkEvent, Links } from "../../../core/link/links.ts";
+import { type LinkEvent, Links, type LinksOptions } from "../../../core/link/links.ts";
 import type { OnCall } from "../../../core/link/mux-owner.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type {
@@ -83,7 +83,7 @@ export class World implements Clock {
   }
 }
 
-export interface NodeOptions {
+export interface NodeOptions extends Pick<LinksOptions, "shared" | "isVital"> {
   /** Its name, which is also its address, unless several threads of one agent have links. */
   readonly id?: string;
   readonly accept?: Accept;
@@ -117,6 +117,8 @@ class Node implements LinkTransport {
       transport: this,
       flushSoon: (callback) => world.after(0, callback),
       acceptStream,
+      shared: options.shared,
+      isVital: options.isVital,
       ...(options.onCall === undefined ? {} : { onCall: options.onCall }),
       ...(options.config === undefined ? {} : { config: options.config }),
       report: (event) => this.events.push(event),

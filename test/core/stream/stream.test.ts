@@ -165,7 +165,7 @@ describe("a peer that violates the protocol", () => {
     ["a response without a request", [frame(9, DATA | FLAG_BACK, nothing)]],
     ["bytes after the end", [opening, frame(1, DATA | FLAG_END, nothing), frame(1, DATA, nothing)]],
     ["credit without a number", [opening, frame(1, CREDIT, nothing)]],
-    ["a malformed credit", [opening, frame(1, CREDIT, Buffer.alloc(4, 0xff))]],
+    ["more credit taken than given", [opening, frame(1, CREDIT, Buffer.alloc(4, 0x80))]],
     ["more credit than a window allows", [opening, frame(1, CREDIT, Buffer.alloc(4, 0x7f))]],
     ["a partial frame", [opening.subarray(0, 8)]],
     ["more than the window", [opening, ...Array(12).fill(frame(1, DATA, new Uint8Array(60_000)))]],

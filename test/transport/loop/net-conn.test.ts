@@ -7,6 +7,7 @@ import { loadKoffi } from "../../../transport/koffi.ts";
 import { openDataLoop } from "../../../transport/loop/data-loop.ts";
 import { Epoll } from "../../../transport/loop/epoll.ts";
 import { acceptConn, dialConn } from "../../../transport/loop/net-conn.ts";
+import { createNetDialer } from "../../../transport/loop/net-dialer.ts";
 import { flushAtTurnEnd } from "../../../transport/loop/turn-end.ts";
 import { eventually, portOf } from "../http/rig.ts";
 
@@ -206,6 +207,17 @@ it.each(["net", "auto"] as const)(
     server.close();
   },
 );
+
+it("a connection to an instance reports a part of a window that waits", async () => {
+  const server = net.createServer({ pauseOnConnect: true });
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  // Nothing leaves before the connection is open.
+  const conn = createNetDialer().dial({ host: "127.0.0.1", port: portOf(server) }, ignore);
+  conn.write(SCRATCH, STEP_BYTES);
+  expect(conn.queuedBytes).toBe(STEP_BYTES);
+  conn.reset();
+  server.close();
+});
 
 it("nothing is queued once a peer has read everything up to the end", async () => {
   let bytes = 0;
