@@ -108,9 +108,10 @@ export async function startAgents(
   fleet: Fleet,
   servicePort: number,
   protocol: "http" | "grpc" = "http",
-): Promise<Pair> {
-  const back = await fleet.agent("back");
-  const front = await fleet.agent("front", { join: back.bind });
+  env: Record<string, string> = {},
+): Promise<Pair & Record<"front" | "back", AgentProcess>> {
+  const back = await fleet.agent("back", { env });
+  const front = await fleet.agent("front", { join: back.bind, env });
   const service = ["bench", "--port", `${servicePort}`, "--protocol", protocol];
   const registered = await fleet.command(back, ["register", ...service]);
   if (registered.code !== 0) throw new Error(`cannot register the service: ${registered.stderr}`);
@@ -119,6 +120,8 @@ export async function startAgents(
     name: OWN_NAME,
     port: Number(front.proxy.split(":").at(-1)),
     pids: [back, front].map(pidOf),
+    front,
+    back,
   };
 }
 
