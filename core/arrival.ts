@@ -6,7 +6,6 @@
  * (admission). Services that no policy selects skip all of this at no cost.
  */
 import type { GrapevineError } from "./errors.ts";
-import type { Clock } from "./seams.ts";
 import type { Pacer } from "./stream/pacer.ts";
 import type { Millis, NodeId, ServiceKey } from "./types.ts";
 
@@ -18,7 +17,7 @@ export interface ArrivedHead {
   /** The path with its query; "" for anything but HTTP. */
   readonly path: string;
   /** The value of a header field, by its name in lower case. */
-  field(name: string): string | undefined;
+  readonly field: (name: string) => string | undefined;
 }
 
 /** Valid only during the call that it is passed to: the head lies in memory that is reused. */
@@ -34,14 +33,12 @@ export interface Arrival {
   readonly head: ArrivedHead;
 }
 
-/** An attempt that was admitted. */
+/** An attempt that was admitted. Valid only during the call that it is passed to. */
 export interface ServedAttempt {
   readonly service: ServiceKey;
   readonly instance: string;
   readonly kind: ArrivedHead["kind"];
   readonly startedAt: Millis;
-  /** When the response head came; undefined before, and without one. */
-  readonly answeredAt: Millis | undefined;
   /** The response status; 0 without a response. */
   readonly status: number;
   /** Why the attempt failed or was canceled. */
@@ -109,44 +106,5 @@ export class Arrivals {
 
   onEnd(attempt: ServedAttempt, now: Millis): void {
     for (const policy of this.#policies) policy.onEnd?.(attempt, now);
-  }
-}
-
-/** Reports the outcome of an admitted attempt to the policies. */
-export class AdmittedAttempt implements ServedAttempt {
-  readonly service: ServiceKey;
-  readonly instance: string;
-  readonly kind: ArrivedHead["kind"];
-  readonly startedAt: Millis;
-  answeredAt: Millis | undefined;
-  status = 0;
-  error: GrapevineError | undefined;
-  readonly #arrivals: Arrivals;
-  readonly #clock: Clock;
-
-  constructor(
-    arrivals: Arrivals,
-    clock: Clock,
-    { service, instance, head }: Arrival,
-    startedAt: Millis,
-  ) {
-    this.#arrivals = arrivals;
-    this.#clock = clock;
-    this.service = service;
-    this.instance = instance;
-    this.kind = head.kind;
-    this.startedAt = startedAt;
-  }
-
-  answered(status: number): void {
-    const now = this.#clock.now();
-    this.answeredAt = now;
-    this.status = status;
-    this.#arrivals.onAnswered(this, now);
-  }
-
-  end(error: GrapevineError | undefined): void {
-    this.error = error;
-    this.#arrivals.onEnd(this, this.#clock.now());
   }
 }

@@ -33,11 +33,10 @@ export class SeededRandom implements Random {
   }
 
   next(): number {
-    return this.#step() >>> 0;
+    return this.word() >>> 0;
   }
 
-  /** The same 32 bits as a signed number, which the runtime need not allocate. */
-  #step(): number {
+  word(): number {
     const product = Math.imul(this.#b, 5);
     const result = Math.imul((product << 7) | (product >>> 25), 9);
     const shifted = this.#b << 9;
@@ -51,7 +50,7 @@ export class SeededRandom implements Random {
   }
 
   float(): number {
-    return (this.#step() >>> 0) / 0x1_0000_0000;
+    return (this.word() >>> 0) / 0x1_0000_0000;
   }
 
   below(bound: number): number {
@@ -60,7 +59,7 @@ export class SeededRandom implements Random {
 
   bytes(length: number): Uint8Array {
     const bytes = new Uint8Array(length);
-    for (let at = 0; at < length; at += 1) bytes[at] = this.#step() >>> 24;
+    for (let at = 0; at < length; at += 1) bytes[at] = this.word() >>> 24;
     return bytes;
   }
 

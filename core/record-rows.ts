@@ -24,18 +24,20 @@ interface Page {
 export class RecordRows {
   readonly #pages: Page[] = [];
 
-  set(row: number, recorded: Recorded): void {
+  /** Returns true if the row holds a copy, and does not refer to the record. */
+  set(row: number, recorded: Recorded): boolean {
     const { values, numbers, senders } = this.#pageOf(row);
     const at = (row % PAGE_ROWS) * VALUES;
     const { record, from, isNotable } = recorded;
     // Until its sender is known, a record must stay an object.
     if (from === "" || isNotable || !isOrdinary(record)) {
       values[at] = recorded;
-      return;
+      return false;
     }
     senders[row % PAGE_ROWS] = from;
     writeValues(record, values, at);
     writeNumbers(record, numbers, (row % PAGE_ROWS) * NUMBERS);
+    return true;
   }
 
   get(row: number): Recorded {

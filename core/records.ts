@@ -26,9 +26,10 @@ export class Records {
     this.#notable = new Ring(notableMax);
   }
 
-  add(recorded: Recorded): void {
-    this.#newest.add(recorded);
+  /** Returns true if only a copy of the record is kept. */
+  add(recorded: Recorded): boolean {
     if (recorded.isNotable) this.#notable.add(recorded);
+    return this.#newest.add(recorded);
   }
 
   get(id: string): DecisionRecord | undefined {
@@ -65,9 +66,10 @@ class Ring {
     this.#capacity = capacity;
   }
 
-  add(recorded: Recorded): void {
-    this.#rows.set(this.#count % this.#capacity, recorded);
+  add(recorded: Recorded): boolean {
+    const row = this.#count % this.#capacity;
     this.#count += 1;
+    return this.#rows.set(row, recorded);
   }
 
   get(id: string): DecisionRecord | undefined {

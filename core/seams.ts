@@ -22,6 +22,8 @@ export interface Clock {
 export interface Random {
   /** An integer from 0 to 2^32 - 1. */
   next(): number;
+  /** 32 bits as a signed number, which the runtime need not allocate. */
+  word(): number;
   /** A number in [0, 1). */
   float(): number;
   /** An integer from 0 to bound - 1. */

@@ -28,7 +28,7 @@ for (let digit = 0; digit < 16; digit += 1) HEX["0123456789abcdef".charCodeAt(di
 
 /** 16 hexadecimal digits. */
 export function createRequestId(random: Random): string {
-  writeHex32(random.next(), writeHex32(random.next(), ID));
+  writeHex32(random.word(), writeHex32(random.word(), ID));
   return readText(ID, ID + ID_BYTES);
 }
 
@@ -54,8 +54,18 @@ function bitsOfHex(first: number, digits: number): number {
   return bits;
 }
 
+/** The 32 digits of a trace id as four signed numbers; all 0 without a trace. */
+export type TraceId = [number, number, number, number];
+
+/** Reads the id out of the valid traceparent at `at`; 0 stands for none. */
+export function readTraceId(at: number, into: TraceId): void {
+  for (let word = 0; word < into.length; word += 1) {
+    into[word] = at === 0 ? 0 : readHex32(at + VERSION.length + 8 * word);
+  }
+}
+
 /** Reads eight digits, which must be valid. */
-export function readHex32(first: number): number {
+function readHex32(first: number): number {
   let value = 0;
   for (let at = first; at < first + 8; at += 1) {
     value = (value << 4) | (HEX[memory[at] as number] as number);
@@ -84,12 +94,12 @@ export function writeTraceparent(
   sampledShare: number,
   to: number,
 ): number {
-  const upper = writeHex32(random.next(), writeHex32(random.next(), writeLiteral(VERSION, to)));
-  const low = random.next();
-  const span = writeHex32(random.next() | 1, writeHex32(low, upper));
+  const upper = writeHex32(random.word(), writeHex32(random.word(), writeLiteral(VERSION, to)));
+  const low = random.word();
+  const span = writeHex32(random.word() | 1, writeHex32(low, upper));
   memory[span] = DASH;
   const high = halfOfId(requestId, 0);
   const rest = halfOfId(requestId, 8);
   const end = writeHex32(high === 0 && rest === 0 ? 1 : rest, writeHex32(high, span + 1));
-  return writeLiteral(low < sampledShare * 2 ** 32 ? SAMPLED : NOT_SAMPLED, end);
+  return writeLiteral(low >>> 0 < sampledShare * 2 ** 32 ? SAMPLED : NOT_SAMPLED, end);
 }

@@ -61,7 +61,7 @@ export class Admission implements ArrivalPolicy {
     const load = this.#find(service, instance) ?? this.#open(service, instance);
     const { limit } = load;
     limit.mayCut = settings.mode === "auto";
-    const share = settings.isSheddable?.((name) => head.field(name)) ? SHEDDABLE_SHARE : 1;
+    const share = settings.isSheddable?.(head.field) ? SHEDDABLE_SHARE : 1;
     const isFull =
       settings.concurrentMax < Number.POSITIVE_INFINITY &&
       (this.#inFlightAt?.(service, instance) ?? limit.inFlight) >= settings.concurrentMax * share;
@@ -82,8 +82,8 @@ export class Admission implements ArrivalPolicy {
   }
 
   onEnd(attempt: ServedAttempt, now: Millis): void {
-    const { service, instance, kind, startedAt, answeredAt, error } = attempt;
-    if (kind !== "http" || answeredAt !== undefined) return;
+    const { service, instance, kind, startedAt, status, error } = attempt;
+    if (kind !== "http" || status !== 0) return;
     const waitedMs = now - startedAt;
     const isTelling = error?.short === "canceled" && waitedMs >= TELLING_WAIT_MS;
     this.#find(service, instance)?.limit.end(isTelling ? waitedMs : undefined, isTelling, now);

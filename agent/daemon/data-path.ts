@@ -30,14 +30,19 @@ export class DataPath {
   readonly #clock: Clock;
   readonly #instances: Instances;
   readonly #dialer = createNetDialer();
-  readonly served: ServedRequests;
+  readonly #served: Pick<ServedRequests, "add">;
   #serving: Serving<LocalInstance, UpstreamTarget> | undefined;
 
-  constructor(self: NodeId, clock: Clock, instances: Instances, served: ServedRequests) {
+  constructor(
+    self: NodeId,
+    clock: Clock,
+    instances: Instances,
+    served: Pick<ServedRequests, "add">,
+  ) {
     this.#self = self;
     this.#clock = clock;
     this.#instances = instances;
-    this.served = served;
+    this.#served = served;
   }
 
   /** An instance of this host, or a server outside the mesh that a policy declares. */
@@ -50,22 +55,14 @@ export class DataPath {
   }
 
   serve(gate: Entrance<LocalInstance>): AcceptStream {
+    gate.watch({ onEnd: (visit) => this.#served.add(visit, this.#clock.now() - visit.startedAt) });
     const serving = new Serving<LocalInstance, UpstreamTarget>({
       self: this.#self,
       clock: this.#clock,
       dialer: this.#dialer,
       limits: POOL_DEFAULTS,
       flushSoon: flushAtTurnEnd,
-      gate: {
-        connections: gate.connections,
-        find: (peer, wanted, kind) => gate.find(peer, wanted, kind),
-        callerOf: (peer, workload) => gate.callerOf(peer, workload),
-        admit: (peer, instance, port, head, caller) => {
-          const visit = gate.admit(peer, instance, port, head, caller);
-          if (visit instanceof GrapevineError) return visit;
-          return this.served.enter(peer, instance, visit, head.kind);
-        },
-      },
+      gate,
       targetOf: (instance, port, kind, client) => {
         const { service, id } = instance;
         const { registrations, maintenance, routing } = this.#instances;

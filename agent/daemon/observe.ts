@@ -1,6 +1,11 @@
 /** Distributes what a node reports to logs, events, decision records, metrics and the database. */
+
 import { GrapevineError } from "../../core/errors.ts";
 import type { LinkEvent } from "../../core/link/links.ts";
+import type { DecisionRecord, Draft } from "../../core/record.ts";
+import type { Recorded } from "../../core/records.ts";
+import { releaseRecord } from "../../core/router/draft-record.ts";
+import { Spares } from "../../core/spares.ts";
 import type { DirectoryReport } from "../../membership/directory/directory.ts";
 import { NotableRequests } from "../../observe/notable.ts";
 import { afterTurn } from "../../transport/loop/turn-end.ts";
@@ -22,11 +27,8 @@ const CLONE_UPTIME_MS = 30_000;
 
 /** `ports` are opened after the node was created. */
 export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeListener {
-  const { log, events, records, registry, meshCache, dials, refusals, clock, state } = parts;
-  const { traffic, roster } = parts.observation;
-  const notable = new NotableRequests();
-  const logAccess = createAccessLog(log.component("access"));
-  const metrics = createRequestMetrics(registry);
+  const { log, events, registry, meshCache, dials, refusals, clock, state } = parts;
+  const { roster } = parts.observation;
   const access = observeAccess(registry, log.component("policies"));
   const membership = log.component("membership");
   const dialLog = new DialLog(membership);
@@ -69,15 +71,7 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
         dialLog.onFailed(address, failure);
       }
     },
-    onRecord: afterTurn((record) => {
-      const recorded = { record, from: "", isNotable: notable.isNotable(record) };
-      // First, because it usually knows who has sent the request.
-      traffic.onRecord(recorded);
-      records.add(recorded);
-      // Actor calls are only sampled, so their counts would be misleading.
-      if (record.kind !== "actor") metrics.onRecord(record);
-      logAccess(record);
-    }),
+    onRecord: afterTurn(recordReader(parts)),
     onAccess: access.onVerdict,
     onForeignClaim: (peer, workload) =>
       access.onForeignClaim(members.nameOf(peer) ?? peer, workload),
@@ -86,6 +80,36 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
       log
         .component("actors")
         .error({ err: thrown }, `a timer or onStop hook of ${type}/${key} threw`),
+  };
+}
+
+/** Passes each decision record on to history, metrics and logs, and releases it unless one of them keeps it. */
+function recordReader({
+  log,
+  records,
+  registry,
+  observation,
+}: EarlyParts): (record: DecisionRecord) => void {
+  const { traffic, exporter } = observation;
+  const notable = new NotableRequests();
+  const logAccess = createAccessLog(log.component("access"));
+  const metrics = createRequestMetrics(registry);
+  const spares = new Spares<Draft<Recorded>>();
+  return (record) => {
+    const recorded = spares.take() ?? { record, from: "", isNotable: false };
+    recorded.record = record;
+    recorded.from = "";
+    recorded.isNotable = notable.isNotable(record);
+    // First, because it usually knows who has sent the request.
+    traffic.onRecord(recorded);
+    const isCopied = records.add(recorded);
+    // Actor calls are only sampled, so their counts would be misleading.
+    if (record.kind !== "actor") metrics.onRecord(record);
+    logAccess(record);
+    // Spans wait for their collector as records.
+    if (!isCopied || exporter !== undefined) return;
+    spares.give(recorded);
+    releaseRecord(record);
   };
 }
 

@@ -130,7 +130,7 @@ export class DataNode<Instance extends LocalInstance> {
       },
     });
     this.inFlight = new InFlight(this.gate, options.shared);
-    const acceptStream = options.serve(this.inFlight.entrance);
+    const acceptStream = options.serve(this.gate);
     this.links = new Links({
       self,
       clock,

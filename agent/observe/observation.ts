@@ -1,4 +1,5 @@
 /** This agent's record of its own traffic and of the mesh, and its queries to the others. */
+
 import type { LocalInstance } from "../../core/ends/gate.ts";
 import type { Recorded } from "../../core/records.ts";
 import { readKeptCertificate } from "../../core/trust/certificate.ts";
@@ -15,13 +16,14 @@ import { readinessOf } from "../daemon/readiness.ts";
 import { descriptorReader } from "../telemetry/descriptors.ts";
 import type { EventBus } from "../telemetry/events.ts";
 import { Exporter } from "../telemetry/otlp/exporter.ts";
-import { createCallMetrics } from "../telemetry/request-metrics.ts";
+import { createCallMetrics, createServedMetrics } from "../telemetry/request-metrics.ts";
 import type { Asker } from "./ask.ts";
 import { CallerSearch } from "./caller-search.ts";
 import { MeshWatch } from "./mesh-watch.ts";
 import { ownCondition, RecentDelays } from "./own-condition.ts";
 import { policiesInForce } from "./policies.ts";
 import { RequestSearch } from "./request-search.ts";
+import { ServedRequests } from "./served-requests.ts";
 import { SocketOwners } from "./socket-owners.ts";
 import { TraceSpread } from "./trace-spread.ts";
 import { Traffic } from "./traffic.ts";
@@ -37,6 +39,7 @@ export class Observation {
   readonly roster = new Roster();
   readonly delays = new RecentDelays();
   readonly traffic: Traffic;
+  readonly served: ServedRequests;
   readonly exporter: Exporter | undefined;
   /** Once there are other agents, and if there is a collector. */
   spread: TraceSpread | undefined;
@@ -46,6 +49,7 @@ export class Observation {
     if (settings !== undefined) {
       this.exporter = new Exporter({ settings, agent, clock, log, logLevel, registry });
     }
+    this.served = new ServedRequests(createServedMetrics(registry));
     const countCall = createCallMetrics(registry);
     const onAttributed = (recorded: Recorded) => {
       countCall(recorded);
@@ -80,8 +84,8 @@ export interface Watching {
 }
 
 export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Watching {
-  const { clock, events, observation, records, dataPath, data } = parts;
-  const { history, roster, delays } = observation;
+  const { clock, events, observation, records, data } = parts;
+  const { history, roster, delays, served } = observation;
   const sources = {
     node,
     data,
@@ -100,7 +104,7 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
   const certificateOf = (member: NodeId) =>
     readKeptCertificate(node.directory.get(member)?.certificate);
   const observedBy = (member: NodeId) => certificateOf(member)?.observe ?? [];
-  const requests = new RequestSearch(records, dataPath.served, asker, observedBy);
+  const requests = new RequestSearch(records, served, asker, observedBy);
   const { exporter } = observation;
   if (exporter !== undefined) {
     observation.spread = new TraceSpread(asker, records, (recorded) => exporter.add(recorded));

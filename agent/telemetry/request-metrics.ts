@@ -186,7 +186,7 @@ export function createCallMetrics(registry: MetricsRegistry): (recorded: Recorde
  */
 export function createServedMetrics(
   registry: MetricsRegistry,
-): (served: { readonly instance: LocalInstance; readonly ms: number }) => void {
+): (instance: LocalInstance, ms: number) => void {
   const served = registry.histogram(
     "grapevine_served_duration_seconds",
     "Time that requests and connections spend at an instance of this host.",
@@ -197,7 +197,7 @@ export function createServedMetrics(
   );
   // A registration that changes is another object; what is forgotten here is not lost.
   const bound = new WeakMap<LocalInstance, Histogram>();
-  return ({ instance, ms }) => {
+  return (instance, ms) => {
     let handle = bound.get(instance);
     if (handle === undefined) {
       handle = served.with(instance.service, instance.id);

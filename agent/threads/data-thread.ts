@@ -3,9 +3,11 @@
  * its own. The main thread tells it about the mesh, and answers the calls of peers that concern actors or the
  * mesh itself. While the main thread is busy, requests continue.
  */
+
 import type { LocalInstance } from "../../core/ends/gate.ts";
 import { ONE_WAY } from "../../core/link/config.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
+import { releaseRecord } from "../../core/router/draft-record.ts";
 import type { Clock, Timer } from "../../core/seams.ts";
 import type { Millis } from "../../core/types.ts";
 import { PublishedPortions } from "../../policies/limits/thread-portions.ts";
@@ -23,7 +25,6 @@ import {
 } from "../daemon/service-listener.ts";
 import { Workloads } from "../daemon/workloads.ts";
 import { DataNode } from "../node/data-node.ts";
-import { ServedRequests } from "../observe/served-requests.ts";
 import { ForwardedCalls } from "./forwarded-calls.ts";
 import { LocalInstances } from "./local-instances.ts";
 import type {
@@ -79,15 +80,14 @@ export class DataThread {
     this.#view = emptyView(setup.self);
     this.#outbox = new Outbox(post, clock);
     this.#calls = new ForwardedCalls(post, (peer) => this.#node.links.certificateOf(peer));
-    const served: ServedRequests = new ServedRequests(clock, (over) =>
-      this.#outbox.addServed(over, served.traceOf(over)),
-    );
     const instances = {
       registrations: this.#instances,
       maintenance: this.#instances,
       routing: () => this.#node.routing,
     };
-    this.#dataPath = new DataPath(setup.self, clock, instances, served);
+    this.#dataPath = new DataPath(setup.self, clock, instances, {
+      add: (visit, ms) => this.#outbox.addServed(visit, ms),
+    });
     this.#node = this.#createNode(trust.certificate);
     for (const message of setup.briefing) this.#learn(message);
   }
@@ -250,7 +250,9 @@ export class DataThread {
       serve: (gate) => this.#dataPath.serve(gate),
       onCall: (...call) => this.#calls.onCall(...call),
       listener: {
-        onRecord: (record) => this.#outbox.addRecord(record),
+        onRecord: (record) => {
+          if (this.#outbox.addRecord(record)) releaseRecord(record);
+        },
         onLinkEvent: (event) => this.#report({ kind: "link", event }),
         onAccess: (report) => this.#outbox.addAccess(report),
         onCaller: (service, caller) => this.#report({ kind: "caller", service, caller }),

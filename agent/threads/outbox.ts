@@ -1,4 +1,5 @@
 /** Collects what a data thread reports of its requests, and sends it to the main thread in batches. */
+
 import type { DecisionRecord } from "../../core/record.ts";
 import {
   isOrdinary,
@@ -9,9 +10,10 @@ import {
   writeValues,
 } from "../../core/record-rows.ts";
 import type { Clock } from "../../core/seams.ts";
+import type { TraceId } from "../../core/trace.ts";
 import type { Millis, NodeId, ServiceKey } from "../../core/types.ts";
 import type { AccessReport } from "../../policies/access/access-control.ts";
-import { type Over, TRACE_WORDS } from "../observe/served-requests.ts";
+import { type EndedVisit, TRACE_WORDS } from "../observe/served-requests.ts";
 import type { ToMain } from "./messages.ts";
 import { ROWS_MAX, RowPacker, unpackRows } from "./packed-rows.ts";
 
@@ -34,10 +36,9 @@ export interface ServedData {
   readonly peer: NodeId;
   readonly service: ServiceKey;
   readonly instance: string;
-  readonly startedMs: number;
+  readonly startedAt: Millis;
   readonly ms: number;
-  /** All 0 without one. */
-  readonly trace: readonly number[];
+  readonly trace: TraceId;
 }
 
 export class Outbox {
@@ -55,21 +56,24 @@ export class Outbox {
     this.#clock = clock;
   }
 
-  addRecord(record: DecisionRecord): void {
+  /** Returns true if only a copy of the record is kept. */
+  addRecord(record: DecisionRecord): boolean {
     const { values, numbers, numbersAt } = this.#records;
-    if (isOrdinary(record)) {
+    const isCopied = isOrdinary(record);
+    if (isCopied) {
       writeValues(record, values, 0);
       writeNumbers(record, numbers, numbersAt);
     } else values[0] = record;
     this.#add(this.#records);
+    return isCopied;
   }
 
-  addServed({ peer, instance, startedMs, ms }: Over, trace: readonly number[]): void {
+  addServed({ peer, registered, startedAt, trace }: EndedVisit, ms: number): void {
     const { values, numbers, numbersAt } = this.#served;
     values[0] = peer;
-    values[1] = instance.service;
-    values[2] = instance.id;
-    numbers[numbersAt] = startedMs;
+    values[1] = registered.service;
+    values[2] = registered.id;
+    numbers[numbersAt] = startedAt;
     numbers[numbersAt + 1] = ms;
     for (let word = 0; word < TRACE_WORDS; word += 1)
       numbers[numbersAt + 2 + word] = trace[word] as number;
@@ -141,7 +145,7 @@ export function deliver(
       peer: values[0] as NodeId,
       service: values[1] as ServiceKey,
       instance: values[2] as string,
-      startedMs: number(0),
+      startedAt: number(0) as Millis,
       ms: number(1),
       trace: [number(2), number(3), number(4), number(5)],
     });

@@ -71,10 +71,10 @@ export class ThreadReports implements Inbox {
     this.#sources.listener.onAccess?.(report);
   }
 
-  onServed({ peer, service, instance: id, startedMs, ms, trace }: ServedData): void {
+  onServed({ peer, service, instance: id, startedAt, ms, trace }: ServedData): void {
     const { served, findInstance } = this.#sources;
-    const instance = findInstance(service, id);
-    if (instance !== undefined) served.add(trace, { peer, instance, startedMs, ms, number: -1 });
+    const registered = findInstance(service, id);
+    if (registered !== undefined) served.add({ peer, registered, startedAt, trace }, ms);
   }
 
   #onCall(message: Extract<ToMain, { kind: "call" }>, worker: ThreadWorker): void {

@@ -2,10 +2,10 @@
  * Where calls arrive at the actors that this agent hosts, from peers and from this host: policies
  * judge them here, as the gate lets them judge requests.
  */
-import { AdmittedAttempt, type Arrivals } from "../arrival.ts";
+import type { Arrivals, ServedAttempt } from "../arrival.ts";
 import { GrapevineError } from "../errors.ts";
 import type { Clock } from "../seams.ts";
-import type { NodeId } from "../types.ts";
+import type { Millis, NodeId, ServiceKey } from "../types.ts";
 import type { ActorCall, CallTracker } from "./call.ts";
 import type { RemoteError } from "./remote-error.ts";
 
@@ -43,26 +43,42 @@ export class ActorGate {
       return false;
     }
     call.isAdmitted = true;
-    const attempt = new AdmittedAttempt(arrivals, clock, arrival, now);
-    call.tracker = new AdmittedCall(attempt, call.tracker);
+    call.tracker = new AdmittedCall(this.#options, service, now, call.tracker);
     return true;
   }
 }
 
 /** Follows a call that policies have admitted. */
-class AdmittedCall implements CallTracker {
-  readonly #attempt: AdmittedAttempt;
+class AdmittedCall implements CallTracker, ServedAttempt {
+  readonly service: ServiceKey;
+  readonly instance = "";
+  readonly kind = "actor";
+  readonly startedAt: Millis;
+  status = 0;
+  error: GrapevineError | undefined;
+  readonly #options: ActorGateOptions;
   readonly #next: CallTracker | undefined;
 
-  constructor(attempt: AdmittedAttempt, next: CallTracker | undefined) {
-    this.#attempt = attempt;
+  constructor(
+    options: ActorGateOptions,
+    service: ServiceKey,
+    startedAt: Millis,
+    next: CallTracker | undefined,
+  ) {
+    this.#options = options;
+    this.service = service;
+    this.startedAt = startedAt;
     this.#next = next;
   }
 
   onSettled(call: ActorCall, error: GrapevineError | RemoteError | undefined): void {
-    const refusal = error instanceof GrapevineError ? error : undefined;
-    if (refusal === undefined) this.#attempt.answered(error === undefined ? OK : FAILED);
-    this.#attempt.end(refusal);
+    const { arrivals, clock } = this.#options;
+    if (error instanceof GrapevineError) this.error = error;
+    else {
+      this.status = error === undefined ? OK : FAILED;
+      arrivals.onAnswered(this, clock.now());
+    }
+    arrivals.onEnd(this, clock.now());
     this.#next?.onSettled(call, error);
   }
 }

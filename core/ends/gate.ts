@@ -4,17 +4,20 @@
  * counts the requests in flight and reports when the last one has ended, which is what a draining
  * agent waits for.
  */
-import { AdmittedAttempt, Arrivals, type ArrivedHead } from "../arrival.ts";
+import { Arrivals, type ArrivedHead } from "../arrival.ts";
 import { assert } from "../assert.ts";
 import { GrapevineError } from "../errors.ts";
+import { head as judged } from "../http/head.ts";
 import { INBOUND_IN_FLIGHT_MAX, INBOUND_PER_INSTANCE_MAX } from "../limits.ts";
 import { parseServiceName, serviceKey } from "../names.ts";
-import { arrivedTrace, type CallChains } from "../router/call-chains.ts";
+import { type CallChains, chainOf } from "../router/call-chains.ts";
 import type { Clock } from "../seams.ts";
+import { Spares } from "../spares.ts";
 import { FLAG_GIVEN_UP } from "../stream/frames.ts";
-import type { Pacer } from "../stream/pacer.ts";
+import { readTraceId } from "../trace.ts";
 import type { NodeId, ServiceKey, ServiceProtocol } from "../types.ts";
 import { OpenConnections } from "./open-connections.ts";
+import { type Load, type Visit, type VisitHome, VisitRow } from "./visit.ts";
 
 /** The part of a registered instance that the gate needs. */
 export interface LocalInstance {
@@ -55,30 +58,19 @@ export interface Wanted {
   readonly deadlineLeftMs: number | undefined;
 }
 
-/** An attempt at an instance, from its admission to its end. */
-export interface Visit {
-  /** Set where a policy limits the bytes of the service. */
-  readonly pacer?: Pacer | undefined;
-  /** The response head has arrived. Returns the flags that its frame gets on top. */
-  answered(status: number): number;
-  /** Called once; with the error if the attempt failed or was given up. */
-  end(error?: GrapevineError): void;
+/** Follows the attempts that a gate admits. A row is only valid during the call. */
+export interface GateWatcher<Instance> {
+  onEnter?(visit: Readonly<VisitRow<Instance>>): void;
+  onEnd(visit: Readonly<VisitRow<Instance>>): void;
 }
 
 /** What serving requests takes of a gate. */
 export type Entrance<Instance extends LocalInstance> = Pick<
   Gate<Instance>,
-  "connections" | "find" | "callerOf" | "admit"
+  "connections" | "find" | "callerOf" | "admit" | "watch"
 >;
 
-/** The attempts in flight at an instance. */
-interface Load {
-  readonly key: string;
-  running: number;
-}
-
 const SERVER_ERROR = 500;
-const NO_POLICIES = new Arrivals([]);
 
 export class Gate<Instance extends LocalInstance> {
   readonly connections = new OpenConnections();
@@ -88,6 +80,13 @@ export class Gate<Instance extends LocalInstance> {
   /** Of instances that are not idle. */
   readonly #loads = new Map<string, Load>();
   readonly #loadOf = new WeakMap<Instance, Load>();
+  readonly #arrivals: Arrivals;
+  readonly #watchers: GateWatcher<Instance>[] = [];
+  readonly #spares = new Spares<VisitRow<Instance>>();
+  readonly #home: VisitHome<Instance> = {
+    onAnswered: (visit) => this.#onAnswered(visit),
+    onEnd: (visit) => this.#onEnd(visit),
+  };
   #inFlight = 0;
   #ofPeers = 0;
   #isDraining = false;
@@ -95,12 +94,17 @@ export class Gate<Instance extends LocalInstance> {
 
   constructor(options: GateOptions<Instance>) {
     this.#options = options;
+    this.#arrivals = options.arrivals ?? new Arrivals([]);
     this.#inFlightMax = options.inFlightMax ?? INBOUND_IN_FLIGHT_MAX;
     this.#perInstanceMax = options.perInstanceMax ?? INBOUND_PER_INSTANCE_MAX;
   }
 
   get inFlight(): number {
     return this.#inFlight;
+  }
+
+  watch(watcher: GateWatcher<Instance>): void {
+    this.#watchers.push(watcher);
   }
 
   /** Attempts in flight at one instance. */
@@ -135,28 +139,56 @@ export class Gate<Instance extends LocalInstance> {
     head: ArrivedHead,
     caller: string,
   ): Visit | GrapevineError {
-    const { arrivals = NO_POLICIES, clock, self } = this.#options;
-    const { service, id } = instance;
     // First, because policies count what they let in.
     const load = this.#findLoad(instance);
     const overload = this.#overload(instance, load.running);
     if (overload !== undefined) return overload;
-    let admitted: AdmittedAttempt | undefined;
-    if (arrivals.selects(service)) {
-      const now = clock.now();
-      const arrival = { service, instance: id, port, peer, caller, head };
-      const refusal = arrivals.judge(arrival, now);
-      if (refusal !== undefined) return refusal;
-      admitted = new AdmittedAttempt(arrivals, clock, arrival, now);
-    }
-    const isPeer = peer !== self;
+    const now = this.#options.clock.now();
+    const visit = this.#spares.take() ?? new VisitRow(this.#home, instance);
+    visit.registered = instance;
+    visit.service = instance.service;
+    visit.instance = instance.id;
+    visit.port = port;
+    visit.peer = peer;
+    visit.caller = caller;
+    visit.head = head;
+    visit.startedAt = now;
+    visit.status = 0;
+    readTraceId(head.kind === "http" ? judged.traceparent : 0, visit.trace);
+    visit.isJudged = this.#arrivals.selects(visit.service);
+    const refusal = visit.isJudged ? this.#arrivals.judge(visit, now) : undefined;
+    if (refusal !== undefined) return refusal;
+    visit.pacer = visit.isJudged ? this.#arrivals.pacerOf(visit.service) : undefined;
+    visit.load = load;
     this.#inFlight += 1;
     load.running += 1;
     if (load.running === 1) this.#loads.set(load.key, load);
-    if (isPeer) this.#ofPeers += 1;
-    const trace = head.kind === "http" ? arrivedTrace() : 0;
-    const visit = new CountedVisit(this.#release, this.#options, load, isPeer, trace);
-    return admitted ? new JudgedVisit(visit, admitted, arrivals.pacerOf(service)) : visit;
+    if (peer !== this.#options.self) this.#ofPeers += 1;
+    for (const watcher of this.#watchers) watcher.onEnter?.(visit);
+    return visit;
+  }
+
+  #onAnswered(visit: VisitRow<Instance>): number {
+    const { chains, clock } = this.#options;
+    assert(visit.load !== undefined, "inbound: an attempt was answered after its end");
+    if (visit.isJudged) this.#arrivals.onAnswered(visit, clock.now());
+    const chain = visit.status < SERVER_ERROR ? 0 : chainOf(visit.trace);
+    return chain !== 0 && chains?.isGivenUp(chain, clock.now()) === true ? FLAG_GIVEN_UP : 0;
+  }
+
+  #onEnd(visit: VisitRow<Instance>): void {
+    const { load } = visit;
+    assert(load !== undefined, "inbound: an attempt has ended twice");
+    visit.load = undefined;
+    load.running -= 1;
+    if (load.running === 0) this.#loads.delete(load.key);
+    this.#inFlight -= 1;
+    if (visit.peer !== this.#options.self) this.#ofPeers -= 1;
+    if (this.#isDraining) this.#tellIfIdle();
+    if (visit.isJudged) this.#arrivals.onEnd(visit, this.#options.clock.now());
+    for (const watcher of this.#watchers) watcher.onEnd(visit);
+    // An error may have interrupted code that still refers to the row.
+    if (visit.error === undefined) this.#spares.give(visit);
   }
 
   /** Peers send full service names; other forms are only parsed if that finds nothing. */
@@ -195,75 +227,10 @@ export class Gate<Instance extends LocalInstance> {
     clock.at(clock.now(), () => this.#tellIfIdle());
   }
 
-  readonly #release = (load: Load, isPeer: boolean): void => {
-    load.running -= 1;
-    assert(load.running >= 0, "inbound: an instance was released more often than taken");
-    if (load.running === 0) this.#loads.delete(load.key);
-    this.#inFlight -= 1;
-    if (isPeer) this.#ofPeers -= 1;
-    if (this.#isDraining) this.#tellIfIdle();
-  };
-
   #tellIfIdle(): void {
     if (this.#ofPeers > 0 || this.#isIdleTold) return;
     this.#isIdleTold = true;
     this.#options.onIdle();
-  }
-}
-
-/** An attempt that no policy has selected. */
-class CountedVisit implements Visit {
-  readonly #release: (load: Load, isPeer: boolean) => void;
-  readonly #options: Pick<GateOptions<LocalInstance>, "chains" | "clock">;
-  readonly #load: Load;
-  readonly #isPeer: boolean;
-  readonly #trace: number;
-
-  constructor(
-    release: (load: Load, isPeer: boolean) => void,
-    options: Pick<GateOptions<LocalInstance>, "chains" | "clock">,
-    load: Load,
-    isPeer: boolean,
-    trace: number,
-  ) {
-    this.#release = release;
-    this.#options = options;
-    this.#load = load;
-    this.#isPeer = isPeer;
-    this.#trace = trace;
-  }
-
-  answered(status: number): number {
-    if (status < SERVER_ERROR || this.#trace === 0) return 0;
-    const { chains, clock } = this.#options;
-    return chains?.isGivenUp(this.#trace, clock.now()) === true ? FLAG_GIVEN_UP : 0;
-  }
-
-  end(): void {
-    this.#release(this.#load, this.#isPeer);
-  }
-}
-
-/** An attempt that policies have admitted. */
-class JudgedVisit implements Visit {
-  readonly pacer: Pacer | undefined;
-  readonly #visit: CountedVisit;
-  readonly #attempt: AdmittedAttempt;
-
-  constructor(visit: CountedVisit, attempt: AdmittedAttempt, pacer: Pacer | undefined) {
-    this.#visit = visit;
-    this.#attempt = attempt;
-    this.pacer = pacer;
-  }
-
-  answered(status: number): number {
-    this.#attempt.answered(status);
-    return this.#visit.answered(status);
-  }
-
-  end(error?: GrapevineError): void {
-    this.#visit.end();
-    this.#attempt.end(error);
   }
 }
 

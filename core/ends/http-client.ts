@@ -13,13 +13,12 @@
 import { latin1, memory, SCRATCH, SCRATCH_BYTES, writeText } from "../bytes/arena.ts";
 import { GrapevineError, type RequestErrorCode } from "../errors.ts";
 import { BODY_CHUNKED, BODY_SIZED, BodyReader } from "../http/body.ts";
-import { destinationOf, entryOf, type ListenerMode } from "../http/destination.ts";
+import type { ListenerMode } from "../http/destination.ts";
 import { encodeFailure } from "../http/failure.ts";
 import { head, MORE, REFUSED } from "../http/head.ts";
 import { judgeRequest } from "../http/judge.ts";
 import { type JudgedRequest, readJudgedRequest } from "../http/judged-request.ts";
 import { SWITCHING_PROTOCOLS } from "../http/message.ts";
-import { NO_FIELDS } from "../http/syntax.ts";
 import { PREFACE } from "../http2/frames.ts";
 import {
   PIPELINED_BYTES_MAX,
@@ -27,17 +26,16 @@ import {
   UNREAD_RESPONSE_BYTES_MAX,
 } from "../limits.ts";
 import type { Caller } from "../router/caller.ts";
-import type { Destination, GatewayEntry, ProxyUser } from "../router/front.ts";
+import type { Destination, FrontRequest, MeshDestination, ProxyUser } from "../router/front.ts";
 import type { Request } from "../router/request.ts";
 import type { Requests } from "../router/requests.ts";
 import type { Conn, ConnHandler } from "../sockets.ts";
 import { FLAG_END, FLAG_UNREAD } from "../stream/frames.ts";
 import { HANDSHAKE_RECORD } from "../tls/client-hello.ts";
 import type { ServiceProtocol } from "../types.ts";
-import { destinationAsked, userAsked } from "./asked.ts";
+import { destinationAsked, frontAsked, userAsked } from "./asked.ts";
 import { type ClientContext, type ListenedConnection, tunnelHead } from "./client-context.ts";
 import { ClientTunnel, cancelClosed } from "./client-tunnel.ts";
-import { addForwarded } from "./forwarded.ts";
 import { Http2Client } from "./http2-client.ts";
 import { Reply } from "./reply.ts";
 
@@ -76,7 +74,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
   #tunnel: ClientTunnel | undefined;
   #http2: Http2Client | undefined;
   /** The last CONNECT, until the first byte inside the tunnel reveals its protocol. */
-  #connected: JudgedRequest | undefined;
+  #connected: { readonly authority: string; readonly destination: MeshDestination } | undefined;
   /**
    * The proxy's user of the last request; everything inside a CONNECT tunnel belongs to the same one.
    */
@@ -303,7 +301,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
     this.#stopWaiting();
     this.#isInHead = false;
     this.#phase = "asking";
-    this.#reply = new Reply(this.#conn, judged.request, head);
+    this.#reply = Reply.open(this.#conn, judged.request, head);
     if (head.isChunked) this.#body.begin(BODY_CHUNKED, 0);
     else this.#body.begin(BODY_SIZED, Math.max(0, head.length));
     return this.#ask(judged, next, end);
@@ -318,13 +316,15 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
       return at;
     }
     if (request.method === "CONNECT") {
-      this.#connect(judged, destination);
+      this.#connect(request.authority, destination);
       return at;
     }
-    const entry = entryOf(this.#mode, this.#conn.serverName);
-    const { scheme = "http" } = entry ?? {};
-    if (destination.kind === "mesh") addForwarded(this.#conn.address, request.authority, scheme);
-    return this.#begin(judged, destination, at, end, entry);
+    const { name } = this.#context;
+    return this.#begin(
+      frontAsked(judged, destination, this.#conn, this.#mode, name, this.#user),
+      at,
+      end,
+    );
   }
 
   /** The user that opened the tunnel in which the requests arrive. */
@@ -332,17 +332,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
     return this.#mode === this.#context.mode ? undefined : this.#user;
   }
 
-  #begin(
-    { request, key }: JudgedRequest,
-    destination: Destination,
-    at: number,
-    end: number,
-    entry?: GatewayEntry,
-  ): number {
-    const { name: listener } = this.#context;
-    const { remote } = this.#conn;
-    const user = this.#user;
-    const front = { head: request, destination, key, listener, remote, entry, user };
+  #begin(front: FrontRequest, at: number, end: number): number {
     const created = this.#requests.create(front, this.#body, this);
     this.#request = created;
     if (this.#reply !== undefined) this.#reply.requestId = created.id;
@@ -381,34 +371,42 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
     return next;
   }
 
-  #connect(judged: JudgedRequest, destination: Destination): void {
+  #connect(authority: string, destination: Destination): void {
     const { protocolOf } = this.#context;
     if (this.#mode.kind !== "proxy") {
       const message = "only the proxy supports CONNECT; this listener serves a single service";
       this.onFail(new GrapevineError("unsupported", message));
     } else if (destination.kind === "mesh" && isHttp(protocolOf(destination.service))) {
-      this.#connected = judged;
+      this.#connected = { authority, destination };
       this.#reply = undefined;
       this.#phase = "sniffing";
       this.#write(`${ESTABLISHED}\r\n`);
       this.#wait(this.#context.limits.idleTimeoutMs);
-    } else this.#openTunnel(judged.request.authority, destination);
+    } else this.#openTunnel(authority, destination);
   }
 
   #openTunnel(authority: string, destination: Destination): void {
     this.#phase = "connecting";
-    const request = tunnelHead(authority);
-    this.#begin({ request, place: undefined, key: undefined }, destination, 0, 0);
+    const { name: listener } = this.#context;
+    const { remote } = this.#conn;
+    const front = {
+      head: tunnelHead(authority),
+      destination,
+      key: undefined,
+      listener,
+      remote,
+      user: this.#user,
+    };
+    this.#begin(front, 0, 0);
   }
 
   /** Handles the first byte inside a CONNECT: TLS is forwarded, anything else is read as HTTP. */
   #sniff(at: number, end: number): number {
-    const { request, place } = this.#connected ?? {};
-    const destination = destinationOf({ place, fields: NO_FIELDS }, this.#mode);
-    if ("code" in destination || destination.kind !== "mesh") return end;
+    if (this.#connected === undefined) return end;
+    const { authority, destination } = this.#connected;
     if (memory[at] === HANDSHAKE_RECORD) {
       this.#stopWaiting();
-      this.#openTunnel(request?.authority ?? "", destination);
+      this.#openTunnel(authority, destination);
       return at;
     }
     const { service, instance, port } = destination;
@@ -469,6 +467,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
         new GrapevineError("canceled", "the rest of the request will not follow"),
       );
     }
+    this.#request?.release();
     this.#request = undefined;
     if (this.#reply?.isKeptAlive !== true || this.#hasLongRest) {
       this.#linger();
@@ -484,6 +483,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
 
   /** Request and response are both complete: continues with the next request. */
   #finish(): void {
+    this.#reply?.release();
     this.#reply = undefined;
     this.#phase = "ready";
     this.#hasMoved = false;

@@ -13,9 +13,9 @@ import type { Conn, ConnHandler, SocketError } from "../sockets.ts";
 import { FLAG_END } from "../stream/frames.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { Millis } from "../types.ts";
-import type { Visit } from "./gate.ts";
 import { Http2Served } from "./http2-served.ts";
 import type { PoolOptions } from "./instance-pool.ts";
+import type { Visit } from "./visit.ts";
 
 /** For instances that accept only a few requests on each. */
 const CONNECTIONS_MAX = 1_024;

@@ -16,7 +16,7 @@ import { ByteQueue } from "../bytes/byte-queue.ts";
 import { GrapevineError } from "../errors.ts";
 import { isWorthInforming } from "../http/answer-framing.ts";
 import { BODY_NONE, BODY_TUNNEL, BodyReader } from "../http/body.ts";
-import { entryOf, type ListenerMode } from "../http/destination.ts";
+import type { ListenerMode } from "../http/destination.ts";
 import { encodeFailure } from "../http/failure.ts";
 import { removeFields, section } from "../http/field-lines.ts";
 import { head, REFUSED } from "../http/head.ts";
@@ -35,9 +35,8 @@ import type { Request } from "../router/request.ts";
 import type { Requests } from "../router/requests.ts";
 import type { Conn } from "../sockets.ts";
 import { FLAG_END, FLAG_TRAILERS } from "../stream/frames.ts";
-import { destinationAsked, userAsked } from "./asked.ts";
+import { destinationAsked, frontAsked, userAsked } from "./asked.ts";
 import type { ClientContext } from "./client-context.ts";
-import { addForwarded } from "./forwarded.ts";
 import { writeRequestId } from "./reply.ts";
 
 /** Heads are converted to text here, clear of the header block they are read from. */
@@ -103,7 +102,6 @@ export class Http2Request implements Caller, StreamHandler {
       return;
     }
     const { context, requests, conn, mode } = this.#home;
-    const { request, key } = judged;
     const user = userAsked(context) ?? this.#home.user;
     const destination = destinationAsked(judged, mode, context);
     if (destination instanceof GrapevineError) {
@@ -111,19 +109,8 @@ export class Http2Request implements Caller, StreamHandler {
       return;
     }
     const deadlineLeftMs = this.#isGrpc ? grpcTimeoutMs(headField("grpc-timeout")) : undefined;
-    const entry = entryOf(mode, conn.serverName);
-    const { scheme = "http" } = entry ?? {};
-    if (destination.kind === "mesh") addForwarded(conn.address, request.authority, scheme);
-    const front = {
-      head: request,
-      destination,
-      key,
-      listener: context.name,
-      remote: conn.remote,
-      entry,
-      user,
-      deadlineLeftMs,
-    };
+    const front = frontAsked(judged, destination, conn, mode, context.name, user);
+    front.deadlineLeftMs = deadlineLeftMs;
     const created = requests.create(front, this.#body, this);
     this.#request = created;
     this.#requestId = created.id;
@@ -359,6 +346,7 @@ export class Http2Request implements Caller, StreamHandler {
       return;
     }
     unfinished.delete(this);
+    this.#request?.release();
     this.#request = undefined;
     if (!this.#stream.hasGotEnd) this.#home.connection.reset(this.#stream, CODE.none);
   }

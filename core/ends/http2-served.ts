@@ -36,8 +36,8 @@ import {
 } from "../stream/frames.ts";
 import type { Stream, StreamEnd } from "../stream/stream.ts";
 import { ChunkWriter } from "./chunk-writer.ts";
-import type { Visit } from "./gate.ts";
 import { RequestCopy } from "./request-copy.ts";
+import type { Visit } from "./visit.ts";
 
 const TEXT = SCRATCH + 256 * 1024;
 const VERSION = literal("HTTP/1.1 ");

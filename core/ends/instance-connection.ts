@@ -230,6 +230,7 @@ export class InstanceConnection implements ConnHandler, Server {
     }
     this.served = undefined;
     served.finish();
+    served.release();
     if (canGoOn && !this.conn.isClosed) this.#pool.released(this);
     else this.#leave(false);
   }

@@ -31,7 +31,8 @@ import type { Stream, StreamEnd } from "../stream/stream.ts";
 import { ARRIVED_CONNECTION, ARRIVED_REQUEST, readArrivedRequest } from "./arrived-head.ts";
 import { ChunkWriter, writeFields } from "./chunk-writer.ts";
 import type { Exchange, ExchangeObserver } from "./exchange.ts";
-import type { Entrance, LocalInstance, Visit, Wanted } from "./gate.ts";
+import type { Entrance, LocalInstance, Wanted } from "./gate.ts";
+import type { Visit } from "./visit.ts";
 
 /** The attempt that an instance serves. */
 export interface AttemptContext extends Wanted {

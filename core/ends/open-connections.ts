@@ -4,7 +4,7 @@
  */
 import type { Arrival, Arrivals } from "../arrival.ts";
 import type { GrapevineError } from "../errors.ts";
-import type { Visit } from "./gate.ts";
+import type { Visit } from "./visit.ts";
 
 export class OpenConnections {
   readonly #open = new Set<OpenConnection>();

@@ -3,6 +3,7 @@
  * head becomes an error response. After the head, it can only be signalled by breaking the
  * connection, so that the client never takes part of a body for the whole.
  */
+
 import { endLine, literal, SCRATCH, writeLiteral, writeText } from "../bytes/arena.ts";
 import type { GrapevineError } from "../errors.ts";
 import { isWorthInforming } from "../http/answer-framing.ts";
@@ -11,6 +12,7 @@ import { type Asked, encodeFailure } from "../http/failure.ts";
 import { head, REFUSED } from "../http/head.ts";
 import type { RequestHead } from "../http/message.ts";
 import type { Conn } from "../sockets.ts";
+import { Spares } from "../spares.ts";
 import { FLAG_UNSIZED } from "../stream/frames.ts";
 import { BodyWriter } from "./body-writer.ts";
 
@@ -26,30 +28,44 @@ export function writeRequestId(id: string | undefined, to: number): number {
   return endLine(writeText(id ?? "", writeLiteral(REQUEST_ID, to)));
 }
 
+const spares = new Spares<Reply>();
+
 export class Reply implements Asked {
   /** Undefined if the request never reached the router. */
   requestId: string | undefined;
   /** The connection closes after this response. */
-  readonly isLast: boolean;
-  readonly #conn: Conn;
-  readonly isHead: boolean;
-  readonly isOld: boolean;
-  readonly #request: RequestHead;
-  readonly #body = new BodyWriter();
+  isLast = false;
+  isHead = false;
+  isOld = false;
   /** The client waits for a 100 before it sends the body. */
-  awaitsBody: boolean;
+  awaitsBody = false;
   hasHead = false;
   isKeptAlive = false;
+  #conn!: Conn;
+  /** The protocol that the client has asked for. */
+  #upgrade = "";
+  readonly #body = new BodyWriter();
 
   /** `judged`: the parsed head of the request. */
-  constructor(conn: Conn, request: RequestHead, judged: typeof head) {
-    this.#conn = conn;
-    this.#request = request;
-    this.isHead = request.method === "HEAD";
-    this.isOld = judged.isOld;
+  static open(conn: Conn, request: RequestHead, judged: typeof head): Reply {
+    const reply = spares.take() ?? new Reply();
+    reply.requestId = undefined;
     // After a CONNECT that failed, further input is meant for the tunnel.
-    this.isLast = !judged.isKeptAlive || request.method === "CONNECT";
-    this.awaitsBody = request.expectContinue;
+    reply.isLast = !judged.isKeptAlive || request.method === "CONNECT";
+    reply.isHead = request.method === "HEAD";
+    reply.isOld = judged.isOld;
+    reply.awaitsBody = request.expectContinue;
+    reply.hasHead = reply.isKeptAlive = false;
+    reply.#conn = conn;
+    reply.#upgrade = request.upgrade ?? "";
+    reply.#body.begin(BODY_NONE, 0);
+    return reply;
+  }
+
+  /** The response is complete, and another one may use this object. */
+  release(): void {
+    this.#conn = undefined as never;
+    spares.give(this);
   }
 
   /** The body ends with the connection. */
@@ -83,9 +99,9 @@ export class Reply implements Asked {
 
   /** Forwards the 101 in SCRATCH. */
   switchProtocols(): void {
-    const { upgrade = "" } = this.#request;
     this.hasHead = true;
-    const named = head.upgrade === 0 ? writeText(`Upgrade: ${upgrade}\r\n`, head.end) : head.end;
+    const named =
+      head.upgrade === 0 ? writeText(`Upgrade: ${this.#upgrade}\r\n`, head.end) : head.end;
     this.#write(this.#endHead(writeLiteral(UPGRADE, named)));
   }
 

@@ -2,6 +2,7 @@
  * A request or TCP connection that an instance serves: a stream on one side, a connection to the
  * instance on the other.
  */
+
 import {
   buffer,
   endLine,
@@ -18,11 +19,12 @@ import { head, METHOD_HEAD, REFUSED } from "../http/head.ts";
 import { isIdempotentMethod } from "../http/idempotence.ts";
 import { decodeError } from "../link/failures.ts";
 import type { Conn } from "../sockets.ts";
+import { Spares } from "../spares.ts";
 import { DATA, FLAG_END, FLAG_TUNNEL, FLAG_UNSIZED, KIND_MASK, RESET } from "../stream/frames.ts";
-import type { Stream, StreamEnd } from "../stream/stream.ts";
+import { DEAF, type Stream, type StreamEnd } from "../stream/stream.ts";
 import { HANDSHAKE_RECORD } from "../tls/client-hello.ts";
 import { BodyWriter } from "./body-writer.ts";
-import type { Visit } from "./gate.ts";
+import type { Visit } from "./visit.ts";
 
 /** The connection that currently has the request. */
 export interface Server {
@@ -40,9 +42,11 @@ const CHUNKED = literal("Transfer-Encoding: chunked\r\n");
 /** An empty send buffer accepts a write up to this size whole or not at all. */
 const ONE_WRITE_BYTES = 16 * 1024;
 
+const spares = new Spares<ServedRequest>();
+
 export class ServedRequest implements StreamEnd {
-  readonly stream: Stream;
-  readonly isTunnel: boolean;
+  stream!: Stream;
+  isTunnel = false;
   isHead = false;
   /** Whether it may run twice. */
   isIdempotent = false;
@@ -65,25 +69,40 @@ export class ServedRequest implements StreamEnd {
   readonly #body = new BodyWriter();
   /** Body bytes that arrived with the head. */
   bodyBytes = 0;
-  readonly #clock: { now(): number };
-  readonly #visit: Visit;
-  readonly #isOutside: boolean;
+  #clock!: { now(): number };
+  #visit!: Visit;
+  #isOutside = false;
   #isOver = false;
 
-  constructor(
+  /** Returns the end of a stream that was just accepted. `encode` must follow. */
+  static open(
     stream: Stream,
     word: number,
     clock: { now(): number },
     visit: Visit,
     isOutside: boolean,
-  ) {
-    this.stream = stream;
-    this.isTunnel = (word & FLAG_TUNNEL) !== 0;
-    this.#clock = clock;
-    this.#visit = visit;
-    this.#isOutside = isOutside;
-    this.movedAt = clock.now();
-    stream.end = this;
+  ): ServedRequest {
+    const served = spares.take() ?? new ServedRequest();
+    served.stream = stream;
+    served.isTunnel = (word & FLAG_TUNNEL) !== 0;
+    served.isHead = served.isIdempotent = served.asksUpgrade = false;
+    served.isTlsOnly = served.isPatient = served.#isOver = false;
+    served.writes = served.bodyBytes = 0;
+    served.movedAt = clock.now();
+    served.#clock = clock;
+    served.#visit = visit;
+    served.#isOutside = isOutside;
+    stream.end = served;
+    return served;
+  }
+
+  /** Its connection has forgotten it after `finish`. If its stream is over, too, another request may use it. */
+  release(): void {
+    if (!this.stream.isClosed || this.isTunnel || this.asksUpgrade) return;
+    this.stream.end = DEAF;
+    // A spare must not keep a link, or all of a simulated node, in memory.
+    this.stream = this.#clock = this.#visit = undefined as never;
+    spares.give(this);
   }
 
   /** The instance has received the whole request. */

@@ -20,11 +20,12 @@ import {
 import type { Stream } from "../stream/stream.ts";
 import type { Millis, NodeId } from "../types.ts";
 import { ARRIVED_CONNECTION, ARRIVED_REQUEST, readArrivedRequest } from "./arrived-head.ts";
-import type { Entrance, LocalInstance, Visit } from "./gate.ts";
+import type { Entrance, LocalInstance } from "./gate.ts";
 import { Http2Pool } from "./http2-pool.ts";
 import { InstancePool, type PoolOptions } from "./instance-pool.ts";
 import type { OpenConnection } from "./open-connections.ts";
 import { ServedRequest } from "./served-request.ts";
+import type { Visit } from "./visit.ts";
 
 export interface ServingOptions<Instance extends LocalInstance, Target>
   extends PoolOptions<Target> {
@@ -50,16 +51,16 @@ export interface ServingOptions<Instance extends LocalInstance, Target>
 const GRPC = /^content-type: *application\/grpc *[\r+;]/im;
 /** Requests to servers outside the mesh are not counted. */
 const OUTSIDE_VISIT: Visit = { answered: () => 0, end() {} };
-/** The destination of an attempt. */
+/** The destination of the attempt that is being accepted. */
 interface Place<Instance, Target> {
   /** Undefined outside the mesh. */
-  readonly instance: Instance | undefined;
-  readonly port: number;
-  readonly caller: string;
+  instance: Instance | undefined;
+  port: number;
+  caller: string;
   /** The caller's identity is not revealed to servers outside the mesh. */
-  readonly isOutside: boolean;
-  readonly target: Target;
-  readonly isHttp2: boolean;
+  isOutside: boolean;
+  target: Target;
+  isHttp2: boolean;
 }
 
 const SWEEP_MS_LONGEST = 1_000;
@@ -69,6 +70,7 @@ export class Serving<Instance extends LocalInstance, Target> {
   readonly #options: ServingOptions<Instance, Target>;
   readonly #pools = new Map<string, InstancePool<Target>>();
   readonly #http2Pools = new Map<string, Http2Pool<Target>>();
+  #place: Place<Instance, Target> | undefined;
   #sweeper: Timer | undefined;
   #isClosed = false;
 
@@ -117,10 +119,10 @@ export class Serving<Instance extends LocalInstance, Target> {
         ? this.#follow(stream.carrier.peer, place, visit, isTunnel)
         : undefined;
       const { clock } = this.#options;
-      const served = new ServedRequest(stream, word, clock, connection ?? visit, isOutside);
+      const served = ServedRequest.open(stream, word, clock, connection ?? visit, isOutside);
       served.isPatient = hasDeadline;
       served.isTlsOnly = isTunnel && !place.isOutside && place.instance?.protocol !== "tcp";
-      if (connection !== undefined) connection.abort = (error) => served.abort(error);
+      if (connection !== undefined) connection.abort = served.abort.bind(served);
       const stop = served.encode(word, body, end);
       if (stop instanceof GrapevineError) served.fail(stop);
       else this.#poolOf(place.target).start(served, stop);
@@ -184,7 +186,16 @@ export class Serving<Instance extends LocalInstance, Target> {
     const { protocol } = instance;
     const isHttp2 = protocol === "h2c" || protocol === "grpc" || speaksHttp2(instance, port);
     const caller = gate.callerOf(peer, wanted.workload);
-    return { instance, port, caller, isOutside: client !== undefined, target, isHttp2 };
+    const isOutside = client !== undefined;
+    this.#place ??= { instance, port, caller, isOutside, target, isHttp2 };
+    const place = this.#place;
+    place.instance = instance;
+    place.port = port;
+    place.caller = caller;
+    place.isOutside = isOutside;
+    place.target = target;
+    place.isHttp2 = isHttp2;
+    return place;
   }
 
   #admit(

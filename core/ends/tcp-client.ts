@@ -1,6 +1,6 @@
 /** A client connection to a port for protocols other than HTTP: a tunnel from the first byte. */
 import { BodyReader } from "../http/body.ts";
-import { entryOf, type ListenerMode } from "../http/destination.ts";
+import { destinationOfListener, entryOf, type FixedMode } from "../http/destination.ts";
 import { MESH_DOMAIN } from "../names.ts";
 import type { Caller } from "../router/caller.ts";
 import type { Request } from "../router/request.ts";
@@ -12,13 +12,10 @@ import { ClientTunnel, cancelClosed } from "./client-tunnel.ts";
 /** Closes the connection if the service has half-closed it and the client is silent. */
 const HALF_OPEN_MS = 60_000;
 
-/** The destination of the port: a fixed service, or the result of a Gateway's routes. */
-export type TcpMode = Exclude<ListenerMode, { kind: "proxy" }>;
-
 export class TcpClient implements ConnHandler, Caller, ListenedConnection {
   readonly #requests: Requests;
   readonly #context: ClientContext;
-  readonly #mode: TcpMode;
+  readonly #mode: FixedMode;
   readonly #serverName: string | undefined;
   readonly #body = new BodyReader();
   #conn!: Conn;
@@ -29,7 +26,7 @@ export class TcpClient implements ConnHandler, Caller, ListenedConnection {
   #isOver = false;
 
   /** `serverName`: the host in the client's TLS SNI, if its TLS is passed through. */
-  constructor(requests: Requests, context: ClientContext, mode: TcpMode, serverName?: string) {
+  constructor(requests: Requests, context: ClientContext, mode: FixedMode, serverName?: string) {
     this.#requests = requests;
     this.#context = context;
     this.#mode = mode;
@@ -41,10 +38,9 @@ export class TcpClient implements ConnHandler, Caller, ListenedConnection {
     this.#conn = conn;
     const { name: listener } = this.#context;
     const { service, port } = this.#mode;
-    const instance = this.#mode.kind === "service" ? this.#mode.instance : undefined;
     const [namespace, label] = service.split("/");
     const head = tunnelHead(`${label}.${namespace}.${MESH_DOMAIN}:${port}`);
-    const destination = { kind: "mesh", service, instance, port } as const;
+    const destination = destinationOfListener(this.#mode);
     const { remote } = conn;
     const entry = entryOf(this.#mode, this.#serverName ?? conn.serverName);
     const front = { head, destination, key: undefined, listener, remote, entry };

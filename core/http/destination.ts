@@ -4,10 +4,10 @@
  * outside.
  */
 
-import { memoize } from "../memoize.ts";
 import { isMeshHost, parseMeshHost } from "../names.ts";
 import type { Destination, GatewayEntry } from "../router/front.ts";
 import type { ServiceKey } from "../types.ts";
+import type { Authority } from "./authority.ts";
 import type { HttpFault } from "./syntax.ts";
 import { type Dialled, faultOfPage } from "./web-page.ts";
 
@@ -31,6 +31,9 @@ export type ListenerMode =
       readonly refusesPages?: boolean;
     };
 
+/** A listener with one destination: a fixed service, or the routes of a Gateway. */
+export type FixedMode = Exclude<ListenerMode, { kind: "proxy" }>;
+
 /** Set if requests enter through a Gateway. */
 export function entryOf(
   mode: ListenerMode,
@@ -41,36 +44,43 @@ export function entryOf(
 
 const HTTP_PORT = 80;
 
-/** What a host refers to; "none": a name under .mesh that cannot be a service. */
-const targetOf = memoize((host) =>
-  isMeshHost(host) ? (parseMeshHost(host) ?? "none") : "outside",
-);
+/** Requests share their destinations: by the listener if it has only one, otherwise by the host they ask for. */
+const known = new WeakMap<ListenerMode | Authority, Destination>();
 
 export function destinationOf(request: Dialled, mode: ListenerMode): Destination | HttpFault {
-  if (mode.kind === "service") {
-    const { service, instance, port, refusesPages } = mode;
-    const fault = refusesPages === true ? faultOfPage(request, service) : undefined;
-    if (fault !== undefined) return fault;
-    return { kind: "mesh", service, instance, port };
-  }
-  if (mode.kind === "gateway") {
-    const { service, port } = mode;
-    return { kind: "mesh", service, instance: undefined, port };
-  }
-  const { place } = request;
-  if (place === undefined) {
+  const refusesPages = mode.kind === "service" && mode.refusesPages === true;
+  const fault = refusesPages ? faultOfPage(request, mode.service) : undefined;
+  if (fault !== undefined) return fault;
+  const source = mode.kind === "proxy" ? request.place : mode;
+  if (source === undefined) {
     return {
       code: "bad_request",
       message: "the request names no host; send a Host like web.mesh, or an absolute URL",
     };
   }
-  const port = place.port ?? HTTP_PORT;
-  const target = targetOf(place.host);
-  if (target === "outside") return { kind: "outside", host: place.host, port };
-  if (target === "none") {
+  return known.get(source) ?? learn(source);
+}
+
+function learn(source: FixedMode | Authority): Destination | HttpFault {
+  const found = "kind" in source ? destinationOfListener(source) : destinationOfHost(source);
+  if ("kind" in found) known.set(source, found);
+  return found;
+}
+
+export function destinationOfListener(mode: FixedMode): Destination {
+  const instance = mode.kind === "service" ? mode.instance : undefined;
+  return { kind: "mesh", service: mode.service, instance, port: mode.port };
+}
+
+function destinationOfHost({ host, port = HTTP_PORT }: Authority): Destination | HttpFault {
+  if (!isMeshHost(host)) return { kind: "outside", host, port };
+  const target = parseMeshHost(host);
+  if (target === undefined) {
     const forms = "NAME.mesh, NAME.NAMESPACE.mesh or INSTANCE.NAME.NAMESPACE.mesh";
-    const message = `${place.host} is not a valid service name; use ${forms}`;
-    return { code: "unknown_service", message };
+    return {
+      code: "unknown_service",
+      message: `${host} is not a valid service name; use ${forms}`,
+    };
   }
   return { kind: "mesh", service: target.service, instance: target.instance, port };
 }

@@ -1,7 +1,8 @@
 /** The request whose head was parsed last, in the form that the router and its records use. */
 import { readInternedText, readText } from "../bytes/arena.ts";
-import { type Authority, parseAuthority } from "./authority.ts";
-import { section } from "./field-lines.ts";
+import type { Draft } from "../record.ts";
+import { parseAuthority } from "./authority.ts";
+import { readFields, section } from "./field-lines.ts";
 import {
   head,
   METHOD_CONNECT,
@@ -12,13 +13,13 @@ import {
   METHOD_POST,
   METHOD_PUT,
 } from "./head.ts";
-import type { RequestHead } from "./message.ts";
+import { blankHead, type RequestHead } from "./message.ts";
 import { type HttpFault, NO_FIELDS } from "./syntax.ts";
+import type { Dialled } from "./web-page.ts";
 
-export interface JudgedRequest {
+export interface JudgedRequest extends Dialled {
   /** Without header fields, which only the neutral head contains. */
   readonly request: RequestHead;
-  readonly place: Authority | undefined;
   /** From the grapevine-key header. */
   readonly key: string | undefined;
 }
@@ -39,7 +40,15 @@ function readMethod(from: number, end: number): string {
   return line.slice(0, line.indexOf(" "));
 }
 
-/** `neutral`: the offset of the neutral head. */
+const request = blankHead();
+const judged: Draft<JudgedRequest> = {
+  request,
+  place: undefined,
+  fields: NO_FIELDS,
+  key: undefined,
+};
+
+/** `neutral`: the offset of the neutral head. The result is valid until the next call. */
 export function readJudgedRequest(neutral: number): JudgedRequest | HttpFault {
   const authority = readInternedText(head.authority, head.authorityEnd);
   const place = authority === "" ? undefined : parseAuthority(authority);
@@ -52,16 +61,14 @@ export function readJudgedRequest(neutral: number): JudgedRequest | HttpFault {
   }
   const lineEnd = section.start - VERSION_AND_END_BYTES;
   const method = METHODS[head.method] ?? readMethod(neutral, lineEnd);
-  const request: RequestHead = {
-    kind: "http",
-    method,
-    path: isConnect ? "" : readInternedText(neutral + method.length + 1, lineEnd),
-    authority,
-    headers: NO_FIELDS,
-    body: head.isChunked ? "chunked" : Math.max(0, head.length),
-    upgrade: head.upgrade === 0 ? undefined : readText(head.upgrade, head.upgradeEnd),
-    expectContinue: head.expectsContinue,
-  };
-  const key = head.key === 0 ? undefined : readText(head.key, head.keyEnd);
-  return { request, place, key };
+  request.method = method;
+  request.path = isConnect ? "" : readInternedText(neutral + method.length + 1, lineEnd);
+  request.authority = authority;
+  request.body = head.isChunked ? "chunked" : Math.max(0, head.length);
+  request.upgrade = head.upgrade === 0 ? undefined : readText(head.upgrade, head.upgradeEnd);
+  request.expectContinue = head.expectsContinue;
+  judged.place = place;
+  judged.fields = head.isOfPage ? readFields(section.start, head.end) : NO_FIELDS;
+  judged.key = head.key === 0 ? undefined : readText(head.key, head.keyEnd);
+  return judged;
 }

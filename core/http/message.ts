@@ -1,5 +1,8 @@
 /** Heads of requests and responses as values, for routing, records and callers in this process. */
 
+import type { Draft } from "../record.ts";
+import { NO_FIELDS } from "./syntax.ts";
+
 /** Names and values alternately (name, value, name, value, …), Latin-1, as received. */
 export type RawHeaders = readonly string[];
 
@@ -19,6 +22,20 @@ export interface RequestHead {
   readonly upgrade: string | undefined;
   /** The client waits for a 100 before it sends the body; onInformational forwards it. */
   readonly expectContinue: boolean;
+}
+
+/** A head to be filled in, again and again. */
+export function blankHead(): Draft<RequestHead> {
+  return {
+    kind: "http",
+    method: "",
+    path: "",
+    authority: "",
+    headers: NO_FIELDS,
+    body: 0,
+    upgrade: undefined,
+    expectContinue: false,
+  };
 }
 
 export interface ResponseHead {

@@ -3,8 +3,9 @@
  * others, each containing whole frames. There is no object per frame. Positions count all bytes
  * ever queued, which tells later whether a frame has left.
  */
+import { buffer as arena } from "../bytes/arena.ts";
 import { BATCH_BYTES } from "./config.ts";
-import { FRAME_HEADER_BYTES, writeHeader } from "./frames.ts";
+import { FRAME, FRAME_HEADER_BYTES, writeHeader } from "./frames.ts";
 
 const FIRST_BYTES = 1024;
 /** Buffers of past bursts, shared by all lanes: a body that waits for its reader needs one again and again. */
@@ -47,6 +48,13 @@ export class Lane {
     const at = this.#reserve(FRAME_HEADER_BYTES + body.length);
     writeHeader(this.#buffer, at, type, body.length, id);
     if (body.length > 0) this.#buffer.set(body, at + FRAME_HEADER_BYTES);
+  }
+
+  /** Queues the run that lies in the arena between `from` and `end`. */
+  pushRun(from: number, end: number): void {
+    const at = this.#reserve(FRAME_HEADER_BYTES + end - from);
+    writeHeader(this.#buffer, at, FRAME.run, end - from, 0);
+    arena.copy(this.#buffer, at + FRAME_HEADER_BYTES, from, end);
   }
 
   /** Queues a frame whose body begins with a u32. */

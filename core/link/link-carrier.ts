@@ -7,7 +7,6 @@ import { type AcceptStream, Carrier } from "../stream/carrier.ts";
 import { FLAG_END } from "../stream/frames.ts";
 import { type Stream, type StreamEnd, WINDOW_BYTES_MAX } from "../stream/stream.ts";
 import type { NodeId } from "../types.ts";
-import { FRAME } from "./frames.ts";
 import { type HeldBytes, SMALL_BYTES } from "./held-bytes.ts";
 import type { Lane } from "./lane.ts";
 
@@ -23,7 +22,7 @@ export interface CarrierHost {
   touch(): void;
   sendNow(): void;
   /** Sends the run without queueing it. Returns false if it has to wait. */
-  sendAhead(run: Uint8Array): boolean;
+  sendAhead(at: number, end: number): boolean;
   /** Returns the reason to refuse a new stream of the peer, if any. */
   streamRefusal(): GrapevineError | undefined;
   throwLater(error: unknown): void;
@@ -40,7 +39,8 @@ export class LinkCarrier extends Carrier {
   readonly #lane: Lane;
   readonly #owner: { readonly acceptStream: AcceptStream };
   /** Streams whose first frame is in the run being collected. */
-  #opened: Stream[] = [];
+  readonly #opened: (Stream | undefined)[] = [];
+  #openedCount = 0;
   /** Position in the lane behind the last frame of a stream that the peer has opened. */
   answeredUpTo = 0;
   /** No stream that the peer has opened has a wider window. */
@@ -59,7 +59,8 @@ export class LinkCarrier extends Carrier {
 
   override open(end: StreamEnd): Stream {
     const stream = super.open(end);
-    this.#opened.push(stream);
+    this.#opened[this.#openedCount] = stream;
+    this.#openedCount += 1;
     return stream;
   }
 
@@ -103,13 +104,15 @@ export class LinkCarrier extends Carrier {
     this.#host.touch();
   }
 
-  protected sendRun(run: Uint8Array): void {
-    for (const stream of this.#opened) stream.position = this.#lane.position;
-    this.#opened = [];
+  protected sendRun(at: number, end: number): void {
+    for (; this.#openedCount > 0; this.#openedCount -= 1) {
+      (this.#opened[this.#openedCount - 1] as Stream).position = this.#lane.position;
+      this.#opened[this.#openedCount - 1] = undefined;
+    }
     // Queueing large runs would take additional memory and time.
-    const isLarge = run.length > LARGE_RUN_BYTES;
-    if (!isLarge || !this.#host.sendAhead(run)) {
-      this.#lane.push(FRAME.run, 0, run);
+    const isLarge = end - at > LARGE_RUN_BYTES;
+    if (!isLarge || !this.#host.sendAhead(at, end)) {
+      this.#lane.pushRun(at, end);
       if (isLarge) this.#host.sendNow();
     }
     if (this.hasAnswers) this.answeredUpTo = this.#lane.position;

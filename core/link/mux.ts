@@ -204,9 +204,9 @@ export class Mux implements FrameSink, CarrierHost {
     }
   }
 
-  sendAhead(run: Uint8Array): boolean {
+  sendAhead(at: number, end: number): boolean {
     if (!this.#writable || this.#closed || this.#outbox.queuedBytes > 0) return false;
-    this.#write(this.#outbox.wrap(run));
+    this.#write(this.#outbox.wrap(at, end));
     return true;
   }
 
@@ -348,8 +348,8 @@ export class Mux implements FrameSink, CarrierHost {
     this.#served.serve(onCall, payload, deadlineLeftMs, done);
   }
 
-  onRun(run: Uint8Array): string | undefined {
-    return this.carrier.receive(run);
+  onRun(batch: Buffer, from: number, to: number): string | undefined {
+    return this.carrier.receive(batch, from, to);
   }
 
   onReply(id: number, error: GrapevineError | undefined, reply: Uint8Array | undefined): void {

@@ -34,12 +34,12 @@ export class Outbox {
     return batch.subarray(0, at);
   }
 
-  /** Makes a batch of one run, while nothing is queued. It is valid until the next call. */
-  wrap(run: Uint8Array): Buffer {
-    const length = FRAME_HEADER_BYTES + run.length;
+  /** Makes a batch of a run in the arena, while nothing is queued. It is valid until the next call. */
+  wrap(at: number, end: number): Buffer {
+    const length = FRAME_HEADER_BYTES + end - at;
     const batch = length > BATCH_BYTES ? oversized : usual;
-    writeHeader(batch, 0, FRAME.run, run.length, 0);
-    batch.set(run, FRAME_HEADER_BYTES);
+    writeHeader(batch, 0, FRAME.run, end - at, 0);
+    buffer.copy(batch, FRAME_HEADER_BYTES, at, end);
     this.runs.pass(length);
     return batch.subarray(0, length);
   }

@@ -30,7 +30,7 @@ export interface FrameSink {
   /** The payload of a call or reply belongs to the receiver, a run is only valid during the call. */
   onCall(id: number, deadlineLeftMs: number, payload: Uint8Array): void;
   onReply(id: number, error: GrapevineError | undefined, reply: Uint8Array | undefined): void;
-  onRun(run: Uint8Array): string | undefined;
+  onRun(batch: Buffer, from: number, to: number): string | undefined;
 }
 
 /** Calls and replies that are copied together. */
@@ -42,7 +42,8 @@ export function readBatch(sink: FrameSink, batch: Uint8Array): string | undefine
     : Buffer.from(batch.buffer, batch.byteOffset, batch.length);
   /** A copy of calls and replies, and where they are in the batch. */
   let kept = bytes;
-  let [keptFrom, keptEnd] = [0, 0];
+  let keptFrom = 0;
+  let keptEnd = 0;
   let at = 0;
   while (at < bytes.length && !sink.isClosed) {
     const body = at + FRAME_HEADER_BYTES;
@@ -53,14 +54,19 @@ export function readBatch(sink: FrameSink, batch: Uint8Array): string | undefine
     const type = bytes[at] as number;
     const id = readU32(bytes, at + 4);
     if (isCall(type) && next > keptEnd) {
-      [keptFrom, keptEnd] = [at, endOfCalls(bytes, at, next)];
+      keptFrom = at;
+      keptEnd = endOfCalls(bytes, at, next);
       kept = Buffer.from(bytes.subarray(keptFrom, keptEnd));
     }
-    const frame =
-      next <= keptEnd
-        ? kept.subarray(body - keptFrom, next - keptFrom)
-        : bytes.subarray(body, next);
-    const rule = readFrame(sink, sink.isGreeted, type, id, frame);
+    let rule: string | undefined;
+    if (type === FRAME.run && sink.isGreeted) rule = sink.onRun(bytes, body, next);
+    else {
+      const frame =
+        next <= keptEnd
+          ? kept.subarray(body - keptFrom, next - keptFrom)
+          : bytes.subarray(body, next);
+      rule = readFrame(sink, sink.isGreeted, type, id, frame);
+    }
     if (rule !== undefined) return rule;
     at = next;
   }
@@ -100,8 +106,6 @@ function readFrame(
       if (body.length < 4) return "a call without its deadline";
       sink.onCall(id, readU32(body, 0), body.subarray(4));
       return undefined;
-    case FRAME.run:
-      return sink.onRun(body);
     case FRAME.reply:
       sink.onReply(id, undefined, body);
       return undefined;

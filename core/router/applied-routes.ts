@@ -13,7 +13,7 @@ import type { DecisionRecord, Draft } from "../record.ts";
 import type { Clock } from "../seams.ts";
 import type { InstanceView, MeshView } from "../view.ts";
 import type { ExternalHost } from "./external-hosts.ts";
-import type { Destination, FrontRequest, GatewayEntry } from "./front.ts";
+import { type Destination, type FrontRequest, type GatewayEntry, NOWHERE } from "./front.ts";
 import type {
   AttemptLimits,
   Backend,
@@ -44,12 +44,17 @@ const NO_LIMITS: AttemptLimits = { requestMs: 0, attemptMs: 0, retry: undefined 
 export class AppliedRoutes {
   readonly #options: AppliedRoutesOptions;
   /** The destination chosen by a route or, without one, by the caller. */
-  #destination: Destination;
+  #destination = NOWHERE;
   #forwarding: Forwarding | undefined;
 
-  constructor(options: AppliedRoutesOptions, destination: Destination) {
+  constructor(options: AppliedRoutesOptions) {
     this.#options = options;
+  }
+
+  /** For a request to which no route has been applied yet. */
+  open(destination: Destination): void {
     this.#destination = destination;
+    this.#forwarding = undefined;
   }
 
   get destination(): Destination {
@@ -152,12 +157,15 @@ function decide(
   if (entry === undefined && !isThere) return undefined;
   const isTunnel = head.kind === "tcp";
   if (isTunnel && table.kind === "http") return undefined;
-  const pinned = (session: Session) => pinnedInstance(session, view, options.clock.wall());
-  const decision = table.decide(routedRequest(head, port, entry, pinned));
+  const decision = table.decide(routedRequest(head, port, entry, pinnedIn(view, options.clock)));
   if (decision.kind === "forward" && !isTunnel) {
     rewriteRequest(decision.target, decision.authority, decision.requestEdits);
   }
   return decision;
+}
+
+function pinnedIn(view: MeshView, clock: Clock): RoutedRequest["pinned"] {
+  return (session: Session) => pinnedInstance(session, view, clock.wall());
 }
 
 /** The neutral head of an HTTP request is in SCRATCH. */

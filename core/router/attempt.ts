@@ -18,35 +18,40 @@ import type { Target } from "./services.ts";
 const TELLING_WAIT_MS = 100;
 
 export class Attempt {
-  readonly row: Draft<AttemptRecord>;
-  readonly target: Target | undefined;
+  row!: Draft<AttemptRecord>;
+  target: Target | undefined;
   /** The fault injected into this attempt. */
   fault: InjectedFault | undefined;
   /** Undefined while the attempt waits for a link. */
   stream: Stream | undefined;
   /** Fires at the attempt timeout set by a route. */
   deadline: Timer | undefined;
+  startedAt = 0 as Millis;
   readonly #policies: RoutingPolicies;
-  readonly startedAt: Millis;
-  readonly #ticket: BreakerTicket;
+  #ticket: BreakerTicket = 0;
   /** Whether the outcome was reported to the breaker. */
   #isJudged = false;
   #isOver = false;
   #isHeard = false;
 
-  constructor(
-    policies: RoutingPolicies,
-    target: Target | undefined,
-    row: Draft<AttemptRecord>,
-    now: Millis,
-  ) {
+  constructor(policies: RoutingPolicies) {
     this.#policies = policies;
+  }
+
+  /** Of a new attempt, or one that was cleared. */
+  start(target: Target | undefined, row: Draft<AttemptRecord>, now: Millis): void {
     this.target = target;
     this.row = row;
     this.startedAt = now;
+    this.#isJudged = this.#isOver = this.#isHeard = false;
     this.#ticket = target?.breaker.start(now) ?? 0;
     row.breaker = target?.breaker.state(now) ?? "";
     target?.latency.start(now);
+  }
+
+  /** Lets go of everything that belongs to its request. */
+  clear(): void {
+    this.row = this.target = this.fault = this.stream = this.deadline = undefined as never;
   }
 
   /**

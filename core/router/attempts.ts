@@ -10,20 +10,13 @@ import type { AttemptRecord, CandidateRecord, DecisionRecord, Draft } from "../r
 import type { Clock, Random } from "../seams.ts";
 import type { Millis } from "../types.ts";
 import type { MeshView } from "../view.ts";
-import {
-  type CandidateChoice,
-  type CandidateQuestion,
-  CandidateSearch,
-  type Tried,
-} from "./candidates.ts";
-import { draftRecord } from "./draft-record.ts";
-import { type Destination, type FrontRequest, workloadOf } from "./front.ts";
+import type { CandidateChoice, CandidateQuestion, CandidateSearch, Tried } from "./candidates.ts";
+import { draftAttempt, draftRecord } from "./draft-record.ts";
+import { type FrontRequest, type MeshDestination, workloadOf } from "./front.ts";
 import type { Retries, RetryQuestion, RoutingPolicies } from "./policy.ts";
 import { misdirected, noCandidate, unknownService } from "./refusals.ts";
 import type { RetryRule } from "./routing.ts";
 import type { ServiceState, Services, Target } from "./services.ts";
-
-export type MeshDestination = Extract<Destination, { kind: "mesh" }>;
 
 /** The inputs to a choice. */
 export interface ChoiceOptions {
@@ -53,11 +46,22 @@ const PEER_ERRORS: ReadonlySet<string> = new Set<RequestErrorCode>([
 
 const NONE: readonly never[] = [];
 
+/** Asked anew for each search. */
+const question: Draft<CandidateQuestion> = {
+  key: undefined,
+  named: undefined,
+  port: 0,
+  attempt: 0,
+  tried: NONE,
+  retryable: false,
+};
+
 export class Attempts {
-  readonly record: Draft<DecisionRecord>;
+  record!: Draft<DecisionRecord>;
   rows: readonly Draft<AttemptRecord>[] = NONE;
   readonly #options: ChoiceOptions;
   readonly #services: Services;
+  readonly #search: CandidateSearch;
   #key: string | undefined;
   #tried: readonly Tried[] = NONE;
   #state: ServiceState | undefined;
@@ -68,18 +72,33 @@ export class Attempts {
    */
   #isGivenUp = false;
 
-  constructor(options: ChoiceOptions, services: Services, id: string, request: FrontRequest) {
+  constructor(options: ChoiceOptions, services: Services, search: CandidateSearch) {
     this.#options = options;
     this.#services = services;
-    this.#key = request.key;
-    const wall = options.clock.wall();
-    this.record = draftRecord(id, request, wall);
-    this.record.caller = options.callerOf?.(workloadOf(request.user) ?? "") ?? null;
+    this.#search = search;
   }
 
-  add(row: Draft<AttemptRecord>): void {
-    this.rows = this.rows.length === 0 ? [row] : [...this.rows, row];
+  /** Drafts the record of a request. */
+  open(id: string, request: FrontRequest): void {
+    const { clock, callerOf } = this.#options;
+    this.#key = request.key;
+    this.record = draftRecord(id, request, clock.wall());
+    this.record.caller = callerOf?.(workloadOf(request.user) ?? "") ?? null;
+  }
+
+  /** Forgets the request; its record now belongs to those who read it. */
+  clear(): void {
+    this.record = this.#key = this.#state = undefined as never;
+    this.rows = this.#tried = NONE;
+    this.#answers = 0;
+    this.#isGivenUp = false;
+  }
+
+  /** Returns the row of a new attempt. */
+  add(choice: CandidateChoice | undefined, startMs: number): Draft<AttemptRecord> {
+    this.rows = draftAttempt(this.rows, choice, startMs);
     this.record.attempts = this.rows;
+    return this.rows[this.rows.length - 1] as Draft<AttemptRecord>;
   }
 
   /** Sets the key determined by the service's settings. A key from the caller takes precedence. */
@@ -107,28 +126,25 @@ export class Attempts {
     return this.#state?.policies.retries.tokens(now) ?? 0;
   }
 
-  /** Returns the candidate for the next attempt, or why there is none. */
+  /** Returns the candidate for the next attempt, which is valid until the next search, or why there is none. */
   search(to: MeshDestination, head: RequestHead, now: Millis): CandidateChoice | GrapevineError {
-    const { view: newest, random, policies } = this.#options;
-    const view = newest();
+    const view = this.#options.view();
     const state = this.#services.find(to.service, view);
     this.#state = state;
     this.record.viewVersion = view.version;
     if (state === undefined) return unknownService(to.service, view);
     this.record.settings = state.settings.source;
-    const question: CandidateQuestion = {
-      key: this.#key,
-      named: to.instance,
-      port: to.port,
-      attempt: this.rows.length + 1,
-      tried: this.#tried,
-      retryable: isSafe(head) && this.#answers === 0,
-    };
+    question.key = this.#key;
+    question.named = to.instance;
+    question.port = to.port;
+    question.attempt = this.rows.length + 1;
+    question.tried = this.#tried;
+    question.retryable = isSafe(head) && this.#answers === 0;
     const error = misdirected(state, question, head.kind);
     if (error !== undefined) return error;
     this.record.ringVersion = state.ring.version;
-    const search = new CandidateSearch(state, view, question, now);
-    const choice = search.run(random, policies);
+    const search = this.#search;
+    const choice = search.run(state, view, question, now);
     this.record.preference = search.preference;
     this.#noteCandidates(search.notes);
     return choice ?? noCandidate(to.service, question, search.tally);
@@ -158,9 +174,9 @@ export class Attempts {
   ): NextAttempt {
     this.note(target, known.error);
     if (rule !== undefined) return this.#nextByRule(to, head, known, rule, now);
-    const question = { ...known, attempts: this.rows.length, answers: this.#answers };
+    const failure = { ...known, attempts: this.rows.length, answers: this.#answers };
     const { retries } = (this.#state as ServiceState).policies;
-    const obstacle = retries.obstacle(question);
+    const obstacle = retries.obstacle(failure);
     if (obstacle !== undefined) return { kind: "none", why: obstacle };
     const noted = this.record.candidates;
     const found = this.search(to, head, now);
@@ -168,7 +184,7 @@ export class Attempts {
       this.#isGivenUp = true;
       return { kind: "none", why: found.message };
     }
-    const next = decide(retries, found, question, now);
+    const next = decide(retries, { ...found }, failure, now);
     if (next.kind === "none") this.#isGivenUp = true;
     if (next.kind !== "now") this.record.candidates = noted;
     return next;

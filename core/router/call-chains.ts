@@ -5,9 +5,8 @@
  * agents further up the chain do not retry it. This requires applications to propagate
  * `traceparent`.
  */
-import { head } from "../http/head.ts";
 import type { SharedNumbers } from "../rate/shared-numbers.ts";
-import { readHex32 } from "../trace.ts";
+import type { TraceId } from "../trace.ts";
 import type { Millis } from "../types.ts";
 
 /**
@@ -57,10 +56,7 @@ function noteName(trace: number): string {
   return `given up ${trace}`;
 }
 
-/** The trace of the request in SCRATCH; 0 without one. */
-export function arrivedTrace(): number {
-  const { traceparent } = head;
-  if (traceparent === 0) return 0;
-  const high = readHex32(traceparent + TRACE_END - 16) & HIGH_BITS;
-  return high * 2 ** 32 + (readHex32(traceparent + TRACE_END - 8) >>> 0);
+/** The number by which CallChains knows a trace; 0 without one. */
+export function chainOf([, , high, low]: Readonly<TraceId>): number {
+  return (high & HIGH_BITS) * 2 ** 32 + (low >>> 0);
 }

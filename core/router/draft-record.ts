@@ -1,14 +1,26 @@
 /**
- * Creates the decision record of a new request, and the rows of its attempts. Fields that are not
- * known yet are null or empty.
+ * Drafts the decision record of a new request, and the rows of its attempts. Fields that are not known yet are
+ * null or empty. Records that their reader gives back are drafted again.
  */
+
 import { RECORDED_TEXT_CHARS_MAX } from "../limits.ts";
 import type { AttemptRecord, DecisionRecord, Draft } from "../record.ts";
+import { Spares } from "../spares.ts";
 import type { WallMillis } from "../types.ts";
 import type { CandidateChoice } from "./candidates.ts";
 import type { FrontRequest } from "./front.ts";
 
 const NONE: readonly never[] = [];
+
+const spareRecords = new Spares<Draft<DecisionRecord>>();
+/** Lists of one attempt. */
+const spareAttempts = new Spares<Draft<AttemptRecord>[]>();
+
+/** For the last reader of a record that `isOrdinary`, if nothing refers to it or to its attempts any more. */
+export function releaseRecord(record: DecisionRecord): void {
+  spareAttempts.give(record.attempts as AttemptRecord[]);
+  spareRecords.give(record);
+}
 
 export function draftRecord(
   id: string,
@@ -16,26 +28,75 @@ export function draftRecord(
   startedWallMs: WallMillis,
 ): Draft<DecisionRecord> {
   const { head, destination } = request;
+  const record = spareRecords.take() ?? blankRecord();
+  record.id = id;
+  record.startedWallMs = startedWallMs;
+  record.listener = request.listener;
+  record.remote = request.remote;
+  record.claimedCaller = request.user === undefined ? null : bounded(request.user.service);
+  record.kind = head.kind;
+  record.method = head.method;
+  record.authority = bounded(head.authority);
+  record.path = bounded(head.path);
+  record.destination = destination.kind;
+  record.service = bounded(destination.kind === "mesh" ? destination.service : destination.host);
+  record.port = destination.port;
+  record.named = (destination.kind === "mesh" && (destination.instance ?? "")) || null;
+  record.key = request.key === undefined ? null : bounded(request.key);
+  // What else an ordinary request leaves behind.
+  record.caller = record.traceparent = record.route = record.settings = record.headMs = null;
+  record.preference = record.candidates = record.attempts = NONE;
+  record.viewVersion = record.ringVersion = record.retryTokens = record.durationMs = 0;
+  record.requestBytes = record.responseBytes = record.status = 0;
+  record.outcome = "failed";
+  return record;
+}
+
+/** Returns `earlier` and the row of one more attempt. Outside the mesh, there is no choice of instances. */
+export function draftAttempt(
+  earlier: readonly Draft<AttemptRecord>[],
+  choice: CandidateChoice | undefined,
+  startMs: number,
+): readonly Draft<AttemptRecord>[] {
+  const spare = earlier.length === 0 ? spareAttempts.take() : undefined;
+  const rows = spare ?? earlier.concat(blankAttempt());
+  const row = rows[earlier.length] as Draft<AttemptRecord>;
+  const target = choice?.target;
+  row.number = rows.length;
+  row.instance = target?.id ?? "";
+  row.agent = target?.instance.agent ?? "";
+  row.agentName = target?.instance.agentName ?? "";
+  row.rank = choice?.rank ?? -1;
+  row.reason = choice?.reason ?? "outside";
+  row.startMs = startMs;
+  row.breaker = "";
+  row.headMs = row.endMs = null;
+  row.outcome = "running";
+  row.status = 0;
+  return rows;
+}
+
+function blankRecord(): Draft<DecisionRecord> {
   return {
-    id,
-    startedWallMs,
+    id: "",
+    startedWallMs: 0 as WallMillis,
     durationMs: 0,
-    listener: request.listener,
-    remote: request.remote,
+    listener: "",
+    remote: "",
     caller: null,
-    claimedCaller: request.user === undefined ? null : bounded(request.user.service),
-    kind: head.kind,
-    method: head.method,
-    authority: bounded(head.authority),
-    path: bounded(head.path),
+    claimedCaller: null,
+    kind: "http",
+    method: "",
+    authority: "",
+    path: "",
     traceparent: null,
-    destination: destination.kind,
-    service: bounded(destination.kind === "mesh" ? destination.service : destination.host),
-    port: destination.port,
+    destination: "mesh",
+    service: "",
+    port: 0,
     route: null,
     settings: null,
-    named: (destination.kind === "mesh" && (destination.instance ?? "")) || null,
-    key: request.key === undefined ? null : bounded(request.key),
+    named: null,
+    key: null,
     viewVersion: 0,
     ringVersion: 0,
     preference: NONE,
@@ -54,22 +115,16 @@ export function draftRecord(
   };
 }
 
-/** For a destination outside the mesh, where there is no choice of instances. */
-export function draftAttempt(
-  number: number,
-  choice: CandidateChoice | undefined,
-  startMs: number,
-): Draft<AttemptRecord> {
-  const target = choice?.target;
+function blankAttempt(): Draft<AttemptRecord> {
   return {
-    number,
-    instance: target?.id ?? "",
-    agent: target?.instance.agent ?? "",
-    agentName: target?.instance.agentName ?? "",
-    rank: choice?.rank ?? -1,
-    reason: choice?.reason ?? "outside",
+    number: 0,
+    instance: "",
+    agent: "",
+    agentName: "",
+    rank: -1,
+    reason: "",
     breaker: "",
-    startMs,
+    startMs: 0,
     headMs: null,
     endMs: null,
     outcome: "running",

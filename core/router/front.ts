@@ -3,7 +3,8 @@
  * in this process) turns what it receives into this form.
  */
 
-import type { RequestHead } from "../http/message.ts";
+import { blankHead, type RequestHead } from "../http/message.ts";
+import type { Draft } from "../record.ts";
 import type { ServiceKey } from "../types.ts";
 import type { RouteTable } from "./routing.ts";
 
@@ -17,6 +18,8 @@ export type Destination =
       readonly port: number;
     }
   | { readonly kind: "outside"; readonly host: string; readonly port: number };
+
+export type MeshDestination = Extract<Destination, { kind: "mesh" }>;
 
 export interface GatewayEntry {
   readonly table: RouteTable;
@@ -58,4 +61,43 @@ export interface FrontRequest {
   readonly isMirror?: boolean;
   /** The user of the proxy, if the client sent one. */
   readonly user?: ProxyUser | undefined;
+}
+
+export const NOWHERE: Destination = { kind: "outside", host: "", port: 0 };
+
+/** A request to be filled in, again and again. */
+export type FrontRow = Draft<Omit<FrontRequest, "head">> & { readonly head: Draft<RequestHead> };
+
+export function blankFront(): FrontRow {
+  return {
+    head: blankHead(),
+    destination: NOWHERE,
+    key: undefined,
+    listener: "",
+    remote: "",
+    deadlineLeftMs: undefined,
+    entry: undefined,
+    isMirror: false,
+    user: undefined,
+  };
+}
+
+export function copyFront(from: FrontRequest, to: FrontRow): void {
+  const { head } = from;
+  to.head.kind = head.kind;
+  to.head.method = head.method;
+  to.head.path = head.path;
+  to.head.authority = head.authority;
+  to.head.headers = head.headers;
+  to.head.body = head.body;
+  to.head.upgrade = head.upgrade;
+  to.head.expectContinue = head.expectContinue;
+  to.destination = from.destination;
+  to.key = from.key;
+  to.listener = from.listener;
+  to.remote = from.remote;
+  to.deadlineLeftMs = from.deadlineLeftMs;
+  to.entry = from.entry;
+  to.isMirror = from.isMirror === true;
+  to.user = from.user;
 }

@@ -7,7 +7,7 @@ import { GrapevineError } from "../errors.ts";
 import type { Clock } from "../seams.ts";
 import type { AcceptStream, Carrier } from "../stream/carrier.ts";
 import { FLAG_END, FLAG_TUNNEL, REPLY } from "../stream/frames.ts";
-import type { Stream, StreamEnd } from "../stream/stream.ts";
+import { DEAF, type Stream, type StreamEnd } from "../stream/stream.ts";
 import type { Millis } from "../types.ts";
 import type { InstanceView } from "../view.ts";
 
@@ -21,8 +21,6 @@ export interface InjectedFault {
 
 /** What befalls an attempt at the instance, if anything does. */
 export type FaultAt = (instance: InstanceView) => InjectedFault | undefined;
-
-const DEAF: StreamEnd = { onFrame() {}, onRoom() {}, onLost() {} };
 
 /** Answers in place of the instance. TCP has no answers: the connection is reset. */
 export function answerWith(status: number): AcceptStream {

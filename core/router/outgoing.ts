@@ -17,7 +17,7 @@ import { isOverlong, OVERLONG } from "./added-fields.ts";
 const FIRST_BODY_BYTES = 16 * 1024;
 
 export class Outgoing {
-  readonly #body: BodyReader;
+  #body!: BodyReader;
   readonly #kept = new Kept();
   #word = OPEN | FLAG_TUNNEL;
   #headBytes = 0;
@@ -26,8 +26,15 @@ export class Outgoing {
   #stream: Stream | undefined;
   #isStarved = false;
 
-  constructor(body: BodyReader) {
+  /** For a tunnel; `begin` makes it a request. */
+  open(body: BodyReader): void {
     this.#body = body;
+    this.#kept.clear();
+    this.#word = OPEN | FLAG_TUNNEL;
+    this.#headBytes = 0;
+    this.#staysOpen = true;
+    this.#stream = undefined;
+    this.#isStarved = false;
   }
 
   /** Body bytes that the caller has sent. */

@@ -1,10 +1,12 @@
 /** The head of a final response, as it arrives from an agent. Peers are trusted no more than instances. */
+
 import { SCRATCH } from "../bytes/arena.ts";
 import { bad, head, MORE, REFUSED } from "../http/head.ts";
 import { judgeResponse } from "../http/judge.ts";
 import { type ResponseHead, SWITCHING_PROTOCOLS } from "../http/message.ts";
 import { NO_FIELDS } from "../http/syntax.ts";
 import { grpcHeadFields } from "../http2/grpc.ts";
+import type { Draft } from "../record.ts";
 import { FLAG_UNSIZED } from "../stream/frames.ts";
 
 /** Copies the head in a REPLY frame to SCRATCH. Returns the offset of the body, or REFUSED. */
@@ -19,8 +21,11 @@ export function judgeReply(word: number, at: number, end: number, asksUpgrade: b
   return status < 200 ? bad(`${status} as its final status`) : next;
 }
 
-/** What policies see of the head in SCRATCH. Fields matter to them only in gRPC calls. */
+const judged: Draft<ResponseHead> = { status: 0, reason: "", headers: NO_FIELDS, body: 0 };
+
+/** What policies see of the head in SCRATCH, until the next call. Fields matter to them only in gRPC calls. */
 export function judgedHead(): ResponseHead {
-  const headers = head.isGrpc ? grpcHeadFields() : NO_FIELDS;
-  return { status: head.status, reason: "", headers, body: 0 };
+  judged.status = head.status;
+  judged.headers = head.isGrpc ? grpcHeadFields() : NO_FIELDS;
+  return judged;
 }

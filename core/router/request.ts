@@ -37,10 +37,9 @@ import { AppliedRoutes, writeAnswer } from "./applied-routes.ts";
 import { Attempt } from "./attempt.ts";
 import { Attempts, type NextAttempt } from "./attempts.ts";
 import type { Caller } from "./caller.ts";
-import type { CandidateChoice } from "./candidates.ts";
-import { draftAttempt } from "./draft-record.ts";
+import type { CandidateChoice, CandidateSearch } from "./candidates.ts";
 import type { ExternalHost } from "./external-hosts.ts";
-import { type FrontRequest, workloadOf } from "./front.ts";
+import { blankFront, copyFront, type FrontRequest, workloadOf } from "./front.ts";
 import { DelayedEnd } from "./injected-faults.ts";
 import { Mirror } from "./mirror.ts";
 import { Outgoing } from "./outgoing.ts";
@@ -64,24 +63,27 @@ const TUNNEL_HEAD: ResponseHead = { status: 200, reason: "", headers: NO_FIELDS,
 /** Of answers that a route gives instead of an instance. */
 const CODES: Readonly<Record<number, RequestErrorCode>> = { 404: "no_route", 421: "misdirected" };
 
+const NOBODY: Caller = { onInform() {}, onReply() {}, onBody() {}, onFail() {}, onRoom() {} };
+const opening: Opening = { idHigh: 0, idLow: 0, deadlineLeftMs: undefined, port: 0, name: "" };
+
 export class Request implements StreamEnd, CarrierWaiter {
-  readonly id: string;
+  id = "";
   /** Its place among the running requests. */
   place = -1;
   readonly #home: Requests;
-  readonly #front: FrontRequest;
-  readonly #caller: Caller;
+  readonly #front = blankFront();
   readonly #attempts: Attempts;
   readonly #routes: AppliedRoutes;
-  readonly #record: Draft<DecisionRecord>;
-  readonly #outgoing: Outgoing;
-  readonly #startedAt: Millis;
+  readonly #outgoing = new Outgoing();
+  readonly #firstAttempt: Attempt;
+  #caller = NOBODY;
+  #startedAt = 0 as Millis;
   /** Where the request leaves the mesh, if it does and the server is declared. */
   #external: ExternalHost | undefined;
   #mirrors: readonly Mirror[] = NONE;
   #deadlineAt: Millis | undefined;
   #deadlineTimer: Timer | undefined;
-  #lastHeardAt: Millis;
+  #lastHeardAt = 0 as Millis;
   #attempt: Attempt | undefined;
   /** An earlier attempt that is silent, and may still be the first to answer. */
   #rival: Attempt | undefined;
@@ -89,12 +91,14 @@ export class Request implements StreamEnd, CarrierWaiter {
   #awaited: NodeId | undefined;
   /** The next attempt, after its delay. */
   #timer: Timer | undefined;
-  #isTunnel: boolean;
+  #isTunnel = false;
   /** A gRPC call that watches for changes gets no response head until the first one. Its client can cancel it. */
   #isPatient = false;
   #isPermitForwarded = false;
   #isHeadForwarded = false;
   #isDone = false;
+  /** It has ended in the usual way, after which no stream, timer or mirror needs it. */
+  #isReusable = false;
   /** Further on in the chain of calls. */
   #isGivenUp = false;
   /** Of an instance that has answered, and may still read the rest of the request. */
@@ -102,23 +106,41 @@ export class Request implements StreamEnd, CarrierWaiter {
   /** Of the attempt whose answer is not passed on. */
   #replaced: Stream | undefined;
 
-  /** `body` reads what the caller sends behind its head. */
-  constructor(home: Requests, id: string, front: FrontRequest, body: BodyReader, caller: Caller) {
+  constructor(home: Requests, search: CandidateSearch) {
     const { options } = home;
     this.#home = home;
-    this.id = id;
-    this.#front = front;
-    this.#caller = caller;
-    this.#outgoing = new Outgoing(body);
-    this.#startedAt = options.clock.now();
-    this.#lastHeardAt = this.#startedAt;
+    this.#routes = new AppliedRoutes(options);
+    this.#attempts = new Attempts(options, options.services, search);
+    this.#firstAttempt = new Attempt(options.policies);
+  }
+
+  /** Of a new object, or one that was released. `body` reads what the caller sends behind its head. */
+  open(id: string, front: FrontRequest, body: BodyReader, caller: Caller): void {
+    const now = this.#now();
     const { deadlineLeftMs } = front;
+    this.id = id;
+    copyFront(front, this.#front);
+    this.#caller = caller;
+    this.#startedAt = this.#lastHeardAt = now;
     this.#deadlineAt =
-      deadlineLeftMs === undefined ? undefined : ((this.#startedAt + deadlineLeftMs) as Millis);
+      deadlineLeftMs === undefined ? undefined : ((now + deadlineLeftMs) as Millis);
     this.#isTunnel = front.head.kind === "tcp";
-    this.#routes = new AppliedRoutes(options, front.destination);
-    this.#attempts = new Attempts(options, options.services, id, front);
-    this.#record = this.#attempts.record;
+    this.#isPermitForwarded = this.#isHeadForwarded = this.#isDone = this.#isGivenUp = false;
+    this.#outgoing.open(body);
+    this.#routes.open(front.destination);
+    this.#attempts.open(id, front);
+  }
+
+  /** The caller will not refer to this object again, so it may serve another request. */
+  release(): void {
+    if (!this.#isReusable) return;
+    this.#isReusable = false;
+    this.#caller = NOBODY;
+    this.#external = this.#deadlineTimer = this.#front.key = undefined;
+    this.#front.head.path = "";
+    this.#firstAttempt.clear();
+    this.#attempts.clear();
+    this.#home.onReleased(this);
   }
 
   /** The caller has to wait; `onRoom` follows. */
@@ -144,7 +166,7 @@ export class Request implements StreamEnd, CarrierWaiter {
       else if (destination.kind === "mesh" && !isCopy) this.#addTrace();
       const { bodyKind } = this.#outgoing;
       next = this.#outgoing.begin(at, end);
-      if (next !== REFUSED) this.#mirror(bodyKind, at, next);
+      if (next !== REFUSED && this.#routes.mirrors.length > 0) this.#mirror(bodyKind, at, next);
     }
     const error = next === REFUSED ? undefined : this.#home.onBegun(this);
     if (next === REFUSED) this.cancel(new GrapevineError("bad_request", head.message));
@@ -163,9 +185,9 @@ export class Request implements StreamEnd, CarrierWaiter {
   }
 
   #mirror(bodyKind: number, at: number, end: number): void {
-    const { mirrors } = this.#routes;
-    if (mirrors.length === 0) return;
-    this.#mirrors = mirrors.map((to) => new Mirror(this.#home, this.#front, to, bodyKind, at, end));
+    this.#mirrors = this.#routes.mirrors.map(
+      (to) => new Mirror(this.#home, this.#front, to, bodyKind, at, end),
+    );
   }
 
   /** Gives the answer if the routes of the service have one themselves. */
@@ -274,16 +296,17 @@ export class Request implements StreamEnd, CarrierWaiter {
   onFrame(stream: Stream, word: number, at: number, end: number): void {
     if (stream === this.#rest) this.#dropRest();
     if (!this.#isCurrent(stream)) return;
-    this.#lastHeardAt = this.#now();
+    const now = this.#now();
+    this.#lastHeardAt = now;
     switch (word & KIND_MASK) {
       case REPLY:
-        this.#onReply(stream, word, at, end);
+        this.#onReply(stream, word, at, end, now);
         return;
       case INFORM:
         this.#onInform(at, end);
         return;
       case DATA:
-        this.#onBody(stream, word, at, end);
+        this.#onBody(stream, word, at, end, now);
         return;
       default: {
         const error = decodeError(buffer.subarray(at, end));
@@ -403,12 +426,12 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   /** Makes an attempt; without a choice it goes outside. */
   #launch(choice: CandidateChoice | undefined, agent: NodeId, now: Millis): void {
-    const number = this.#attempts.rows.length + 1;
-    const row = draftAttempt(number, choice, now - this.#startedAt);
-    this.#attempts.add(row);
+    const row = this.#attempts.add(choice, now - this.#startedAt);
     // Starting a hedge says nothing about the first attempt.
     if (this.#rival === undefined) this.#lastHeardAt = now;
-    const attempt = new Attempt(this.#home.options.policies, choice?.target, row, now);
+    const attempt =
+      row.number === 1 ? this.#firstAttempt : new Attempt(this.#home.options.policies);
+    attempt.start(choice?.target, row, now);
     this.#attempt = attempt;
     const { attemptMs } = this.#routes.limits;
     if (attemptMs > 0) this.#limitTime(attempt, attemptMs, now);
@@ -445,16 +468,14 @@ export class Request implements StreamEnd, CarrierWaiter {
     const hasDeadline = this.#deadlineAt !== undefined;
     const place = destination.kind === "mesh" ? (target?.name ?? "") : destination.host;
     const isLeaving = destination.kind === "outside" || this.#external !== undefined;
-    const name = openingName(place, workloadOf(user), isLeaving ? remote : undefined);
-    return {
-      idHigh: halfOfId(this.id, 0),
-      idLow: halfOfId(this.id, 8),
-      deadlineLeftMs: hasDeadline
-        ? this.#deadlineLeft(this.#now())
-        : this.#routes.limits.attemptMs || undefined,
-      port: destination.port,
-      name,
-    };
+    opening.idHigh = halfOfId(this.id, 0);
+    opening.idLow = halfOfId(this.id, 8);
+    opening.deadlineLeftMs = hasDeadline
+      ? this.#deadlineLeft(this.#now())
+      : this.#routes.limits.attemptMs || undefined;
+    opening.port = destination.port;
+    opening.name = openingName(place, workloadOf(user), isLeaving ? remote : undefined);
+    return opening;
   }
 
   #onInform(at: number, end: number): void {
@@ -466,7 +487,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     this.#isPermitForwarded ||= isPermit;
   }
 
-  #onReply(stream: Stream, word: number, at: number, end: number): void {
+  #onReply(stream: Stream, word: number, at: number, end: number, now: Millis): void {
     const attempt = this.#attempt;
     if (attempt === undefined || this.#isHeadForwarded) return;
     const asksUpgrade = this.#front.head.upgrade !== undefined;
@@ -476,7 +497,6 @@ export class Request implements StreamEnd, CarrierWaiter {
       this.#breakOff(new GrapevineError("upstream_invalid", what));
       return;
     }
-    const now = this.#lastHeardAt;
     const offsetMs = now - this.#startedAt;
     const answer = this.#isTunnel ? TUNNEL_HEAD : judgedHead();
     attempt.answered(answer, offsetMs, now);
@@ -507,11 +527,11 @@ export class Request implements StreamEnd, CarrierWaiter {
     // A client that asked for another protocol sends nothing before it has this answer.
     else if (asksUpgrade) stream.sendEnd();
     this.#outgoing.release();
-    if ((word & FLAG_END) !== 0) this.#onEnd(stream, NO_FIELDS);
+    if ((word & FLAG_END) !== 0) this.#onEnd(stream, NO_FIELDS, now);
     this.#caller.onReply(word, next, end);
   }
 
-  #onBody(stream: Stream, word: number, at: number, end: number): void {
+  #onBody(stream: Stream, word: number, at: number, end: number, now: Millis): void {
     if (!this.#isHeadForwarded) {
       const what = `${this.#nameOfTarget()} sent a body before its head`;
       this.#breakOff(new GrapevineError("upstream_invalid", what));
@@ -520,17 +540,18 @@ export class Request implements StreamEnd, CarrierWaiter {
     const hasTrailers = (word & FLAG_TRAILERS) !== 0;
     if (!hasTrailers) this.#record.responseBytes += end - at;
     if ((word & FLAG_END) !== 0)
-      this.#onEnd(stream, hasTrailers ? grpcStatusFields(at, end) : NO_FIELDS);
+      this.#onEnd(stream, hasTrailers ? grpcStatusFields(at, end) : NO_FIELDS, now);
     this.#caller.onBody(word, at, end);
   }
 
-  #onEnd(stream: Stream, trailers: RawHeaders): void {
-    const now = this.#lastHeardAt;
+  #onEnd(stream: Stream, trailers: RawHeaders, now: Millis): void {
     this.#attempt?.ended(trailers, now - this.#startedAt, now);
     // The directions of a tunnel end one by one.
     if (this.#isTunnel && !stream.hasSentEnd) return;
     // A client that is directly connected would go on, too: the answer may acknowledge what follows it.
     if (!stream.hasSentEnd) this.#rest = stream;
+    const isPlain = !this.#isTunnel && this.#mirrors.length === 0 && stream.end === this;
+    this.#isReusable = isPlain && stream.hasSentEnd && this.#attempts.rows.length === 1;
     this.#finish("answered", undefined, now);
     if (this.#rest !== undefined) this.#outgoing.goOn(stream);
   }
@@ -739,6 +760,10 @@ export class Request implements StreamEnd, CarrierWaiter {
     this.#attempt?.deadline?.cancel();
     this.#attempt = undefined;
     this.#outgoing.closeStream();
+  }
+
+  get #record(): Draft<DecisionRecord> {
+    return this.#attempts.record;
   }
 
   get #stream(): Stream | undefined {

@@ -3,12 +3,14 @@
  * limit on their number, and the timer that detects missing responses. Instances are chosen in
  * candidates.ts; the rules for retries are in policies/.
  */
+
 import { GrapevineError } from "../errors.ts";
 import type { BodyReader } from "../http/body.ts";
 import { REQUESTS_IN_FLIGHT_MAX } from "../limits.ts";
 import type { CarrierWaiter } from "../link/peer-record.ts";
 import type { DecisionRecord } from "../record.ts";
 import type { Random, Timer } from "../seams.ts";
+import { Spares } from "../spares.ts";
 import type { Carrier } from "../stream/carrier.ts";
 import { createRequestId } from "../trace.ts";
 import type { Millis, NodeId, ServiceKey } from "../types.ts";
@@ -16,6 +18,7 @@ import type { InstanceView } from "../view.ts";
 import type { ChoiceOptions } from "./attempts.ts";
 import type { CallChains } from "./call-chains.ts";
 import type { Caller } from "./caller.ts";
+import { CandidateSearch } from "./candidates.ts";
 import type { FrontRequest } from "./front.ts";
 import type { FaultAt } from "./injected-faults.ts";
 import type { BreakerState } from "./policy.ts";
@@ -42,7 +45,7 @@ export interface RequestsOptions extends ChoiceOptions {
   readonly faultAt?: FaultAt;
   readonly stopWaiting: (peer: NodeId, waiter: CarrierWaiter) => void;
   readonly chains?: CallChains;
-  /** Called with the decision record of each request when it ends. */
+  /** Receives the decision record of each request when it ends, and owns it from then on. */
   readonly onRecord: (record: DecisionRecord) => void;
 }
 
@@ -73,11 +76,14 @@ export class Requests {
   readonly options: RequestsOptions;
   readonly #running: Request[] = [];
   readonly #ids: Random;
+  readonly #search: CandidateSearch;
+  readonly #spares = new Spares<Request>();
   #checkTimer: Timer | undefined;
 
   constructor(options: RequestsOptions) {
     this.options = options;
     this.#ids = options.random.fork("request ids");
+    this.#search = new CandidateSearch(options.random, options.policies);
   }
 
   now(): Millis {
@@ -91,16 +97,18 @@ export class Requests {
 
   /** Returns a function that counts how many of the requests now in flight have not ended yet. */
   remaining(): () => number {
-    let begun = [...this.#running];
+    let begun = this.#running.map((request) => ({ request, id: request.id }));
     return () => {
-      begun = begun.filter(({ place }) => place >= 0);
+      begun = begun.filter(({ request, id }) => request.place >= 0 && request.id === id);
       return begun.length;
     };
   }
 
-  /** Creates a request; its `begin` starts it. */
+  /** Returns a request with a copy of `front`; its `begin` starts it. */
   create(front: FrontRequest, body: BodyReader, caller: Caller): Request {
-    return new Request(this, createRequestId(this.#ids), this.#declared(front), body, caller);
+    const request = this.#spares.take() ?? new Request(this, this.#search);
+    request.open(createRequestId(this.#ids), this.#declared(front), body, caller);
+    return request;
   }
 
   /** Turns the destination into a service if it is a declared server outside the mesh. */
@@ -123,13 +131,17 @@ export class Requests {
     }
     request.place = this.#running.length;
     this.#running.push(request);
-    this.#watch();
+    if (this.#checkTimer === undefined) this.#watch();
     return undefined;
   }
 
   onFinished(request: Request, record: DecisionRecord): void {
     this.#forget(request);
     this.options.onRecord(record);
+  }
+
+  onReleased(request: Request): void {
+    this.#spares.give(request);
   }
 
   /** Removes the request; the last one in the list takes its place. */
@@ -174,13 +186,12 @@ export class Requests {
 
   /** Checks the running requests periodically, until there are none left. */
   #watch(): void {
-    if (this.#checkTimer !== undefined) return;
     const { clock } = this.options;
     this.#checkTimer = clock.at((clock.now() + CHECK_MS) as Millis, () => {
       this.#checkTimer = undefined;
       const now = clock.now();
       for (const request of this.#running) request.check(now);
-      if (this.#running.length > 0) this.#watch();
+      if (this.#running.length > 0 && this.#checkTimer === undefined) this.#watch();
     });
   }
 }

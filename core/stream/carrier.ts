@@ -4,7 +4,7 @@
  * agents is a carrier, and so is the loopback of a node: requests for local instances take the same
  * path.
  */
-import { buffer, memory, PAGE_BYTES, READ, words } from "../bytes/arena.ts";
+import { buffer, PAGE_BYTES, READ, words } from "../bytes/arena.ts";
 import { givePage, type PageHolder, takePage } from "../bytes/pages.ts";
 import { GrapevineError } from "../errors.ts";
 import { IdTable } from "../id-table.ts";
@@ -20,7 +20,7 @@ import {
   KIND_MASK,
   OPEN,
 } from "./frames.ts";
-import { Stream, type StreamEnd, WINDOW_BYTES_MAX } from "./stream.ts";
+import { DEAF, Stream, type StreamEnd, WINDOW_BYTES_MAX } from "./stream.ts";
 
 /** Accepts a stream opened by the peer. The bytes are the payload of its OPEN frame. */
 export type AcceptStream = (stream: Stream, word: number, at: number, end: number) => void;
@@ -39,13 +39,6 @@ const FRAME_ROOM_BYTES = HEAD_BYTES_MAX + RETRYABLE_BODY_BYTES_MAX + 32 * 1024;
 const BURST_BYTES = 256 * 1024;
 /** Bodies up to this size count as small. */
 const SMALL_BODY_BYTES = 64 * 1024;
-
-/** Used until a stream has been accepted. */
-const UNUSED: StreamEnd = {
-  onFrame: () => {},
-  onRoom: () => {},
-  onLost: () => {},
-};
 
 export abstract class Carrier implements PageHolder {
   /** The node at the other end. */
@@ -127,7 +120,7 @@ export abstract class Carrier implements PageHolder {
     const page = this.#page;
     if (page === 0) return;
     this.#page = 0;
-    if (this.#at > page) this.sendRun(buffer.subarray(page, this.#at));
+    if (this.#at > page) this.sendRun(page, this.#at);
     givePage(page, this);
   }
 
@@ -143,9 +136,8 @@ export abstract class Carrier implements PageHolder {
   }
 
   /** Reads a run from the peer. Returns the protocol rule that it violates, if any. */
-  receive(run: Uint8Array): string | undefined {
-    memory.set(run, READ);
-    const stop = READ + run.length;
+  receive(bytes: Buffer, from = 0, to = bytes.length): string | undefined {
+    const stop = READ + bytes.copy(buffer, READ, from, to);
     let at = READ;
     while (at + FRAME_HEADER_BYTES <= stop) {
       const first = at >> 2;
@@ -228,8 +220,8 @@ export abstract class Carrier implements PageHolder {
   abstract readonly isFull: boolean;
   /** Schedules `flush`, and then `beginTurn`, for the end of this turn. */
   protected abstract flushSoon(): void;
-  /** The bytes are only valid during the call. */
-  protected abstract sendRun(run: Uint8Array): void;
+  /** The run lies in the arena, and only during the call. */
+  protected abstract sendRun(at: number, end: number): void;
   protected abstract accept(stream: Stream, word: number, at: number, end: number): void;
   /** Throws the error once this turn's frames have been handled. */
   protected abstract throwLater(error: unknown): void;
@@ -241,7 +233,7 @@ export abstract class Carrier implements PageHolder {
     if ((word & KIND_MASK) === OPEN && !isAnswer) {
       if (id <= this.#lastOpened) return `stream ${id}, which was opened out of order`;
       this.#lastOpened = id;
-      const opened = new Stream(this, id, true, UNUSED);
+      const opened = new Stream(this, id, true, DEAF);
       opened.hasGotEnd = (word & FLAG_END) !== 0;
       try {
         this.accept(opened, word, at, end);

@@ -1,5 +1,7 @@
 /** Carries streams from a node to its own instances. Runs are read back at the end of the turn. */
+
 import { assert } from "../assert.ts";
+import { buffer } from "../bytes/arena.ts";
 import type { NodeId } from "../types.ts";
 import { type AcceptStream, Carrier } from "./carrier.ts";
 import type { Stream, StreamEnd } from "./stream.ts";
@@ -11,7 +13,7 @@ export class Loopback extends Carrier {
   readonly #accept: AcceptStream;
   readonly #schedule: (callback: () => void) => void;
   readonly #runTurn = () => this.#turn();
-  #runs: Uint8Array[] = [];
+  #runs: Buffer[] = [];
   #isScheduled = false;
   #lastId: number;
   #successor: Loopback | undefined;
@@ -49,8 +51,10 @@ export class Loopback extends Carrier {
     this.#schedule(this.#runTurn);
   }
 
-  protected sendRun(run: Uint8Array): void {
-    this.#runs.push(Buffer.from(run));
+  protected sendRun(at: number, end: number): void {
+    const run = Buffer.allocUnsafe(end - at);
+    buffer.copy(run, 0, at, end);
+    this.#runs.push(run);
   }
 
   protected accept(stream: Stream, word: number, at: number, end: number): void {

@@ -50,17 +50,18 @@ export function requestStart(at: number, end: number): number {
   return nameLength < 0 || nameLength > end - at - FIXED_BYTES ? -1 : at + FIXED_BYTES + nameLength;
 }
 
-/** `start`: the result of `requestStart`. */
+const read: Opening = { idHigh: 0, idLow: 0, deadlineLeftMs: undefined, port: 0, name: "" };
+
+/** `start`: the result of `requestStart`. The opening is valid until the next call. */
 export function readOpening(at: number, start: number): Opening {
   const first = at >> 2;
   const deadlineLeftMs = words[first + 2] as number;
-  return {
-    idHigh: words[first] as number,
-    idLow: words[first + 1] as number,
-    deadlineLeftMs: deadlineLeftMs < 0 ? undefined : deadlineLeftMs,
-    port: words[first + 3] as number,
-    name: readInternedText(at + FIXED_BYTES, start),
-  };
+  read.idHigh = words[first] as number;
+  read.idLow = words[first + 1] as number;
+  read.deadlineLeftMs = deadlineLeftMs < 0 ? undefined : deadlineLeftMs;
+  read.port = words[first + 3] as number;
+  read.name = readInternedText(at + FIXED_BYTES, start);
+  return read;
 }
 
 /** The name in an opening. `client`: set if the request leaves the mesh. */
@@ -96,8 +97,23 @@ const partsOf = memoize((name) => {
   };
 });
 
-/** The instance that an opening asks for, and who asks. Only for names in the mesh. */
-export function wantedBy({ name, port, deadlineLeftMs }: Opening) {
+const wanted = {
+  service: "" as ServiceKey,
+  instance: "",
+  workload: "",
+  port: 0,
+  deadlineLeftMs: undefined as number | undefined,
+};
+
+/**
+ * The instance that an opening asks for, and who asks. Only for names in the mesh. Valid until the next call.
+ */
+export function wantedBy({ name, port, deadlineLeftMs }: Opening): Readonly<typeof wanted> {
   const { service, instance, workload } = partsOf(name);
-  return { service, instance, workload, port, deadlineLeftMs };
+  wanted.service = service;
+  wanted.instance = instance;
+  wanted.workload = workload;
+  wanted.port = port;
+  wanted.deadlineLeftMs = deadlineLeftMs;
+  return wanted;
 }

@@ -21,6 +21,9 @@ export interface StreamEnd {
   onLost(stream: Stream, error: GrapevineError): void;
 }
 
+/** The end of a stream that nobody listens to. */
+export const DEAF: StreamEnd = { onFrame() {}, onRoom() {}, onLost() {} };
+
 /** Initial window of each direction. */
 const FIRST_WINDOW_BYTES = 64 * 1024;
 /** Windows grow up to this size while their reader keeps up and the carrier's pool allows it. */

@@ -136,8 +136,10 @@ export class RateLimits implements ArrivalPolicy {
 
   /** Returns the pacer with the lowest rate. */
   pacerOf(service: ServiceKey): Pacer | undefined {
+    const limits = this.#services.get(service);
+    if (limits === undefined) return undefined;
     let slowest: Pacer | undefined;
-    for (const { quotas, isDryRun } of this.#services.get(service) ?? []) {
+    for (const { quotas, isDryRun } of limits) {
       if (isDryRun) continue;
       for (const { pacer } of quotas) {
         if (pacer !== undefined && pacer.rate < (slowest?.rate ?? Number.POSITIVE_INFINITY))

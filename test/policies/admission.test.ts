@@ -22,8 +22,7 @@ function admit(settings: Partial<AdmissionSettings>, arrivals: readonly Arrival[
 }
 
 function ended(status: number, error?: GrapevineError): ServedAttempt {
-  const answeredAt = status === 0 ? undefined : at(5);
-  return { service, instance: "one", kind: "http", startedAt: at(0), answeredAt, status, error };
+  return { service, instance: "one", kind: "http", startedAt: at(0), status, error };
 }
 
 it("lets as many requests at an instance as its policy says, and the next one after an answer", () => {

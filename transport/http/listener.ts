@@ -13,9 +13,9 @@ import {
   type ListenedConnection,
 } from "../../core/ends/client-context.ts";
 import { HttpClient } from "../../core/ends/http-client.ts";
-import { TcpClient, type TcpMode } from "../../core/ends/tcp-client.ts";
+import { TcpClient } from "../../core/ends/tcp-client.ts";
 import { GrapevineError } from "../../core/errors.ts";
-import type { ListenerMode } from "../../core/http/destination.ts";
+import type { FixedMode, ListenerMode } from "../../core/http/destination.ts";
 import { encodeFailure } from "../../core/http/failure.ts";
 import type { ProxyUser } from "../../core/router/front.ts";
 import type { Requests } from "../../core/router/requests.ts";
@@ -87,7 +87,7 @@ export interface HttpListenerOptions extends CommonOptions {
 
 export interface TcpListenerOptions extends CommonOptions {
   /** Read for each connection. */
-  readonly mode: TcpMode;
+  readonly mode: FixedMode;
 }
 
 export interface TlsListenerOptions extends CommonOptions {
@@ -99,7 +99,7 @@ export interface TlsListenerOptions extends CommonOptions {
   /** For HTTPS. */
   readonly mode: ListenerMode;
   /** For everything else. */
-  readonly tcpMode: TcpMode;
+  readonly tcpMode: FixedMode;
 }
 
 export interface Listener {
@@ -192,7 +192,7 @@ function serveBytes(
   socket: net.Socket,
   server: ListenerServer,
   options: CommonOptions,
-  mode: TcpMode,
+  mode: FixedMode,
   hello?: { readonly name: string; readonly bytes: Uint8Array },
 ): void {
   const context = server.context(options, mode);

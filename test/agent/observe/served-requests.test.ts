@@ -1,9 +1,12 @@
 import { expect, it } from "vitest";
 import { ServedRequests } from "../../../agent/observe/served-requests.ts";
 import { SCRATCH, writeText } from "../../../core/bytes/arena.ts";
-import type { LocalInstance } from "../../../core/ends/gate.ts";
+import { ARRIVED_REQUEST } from "../../../core/ends/arrived-head.ts";
+import { Gate, type LocalInstance } from "../../../core/ends/gate.ts";
+import type { Visit } from "../../../core/ends/visit.ts";
 import { head } from "../../../core/http/head.ts";
-import type { Millis, NodeId, ServiceKey } from "../../../core/types.ts";
+import type { Clock } from "../../../core/seams.ts";
+import type { NodeId, ServiceKey } from "../../../core/types.ts";
 
 const web: LocalInstance = {
   service: "default/web" as ServiceKey,
@@ -15,13 +18,14 @@ const web: LocalInstance = {
 it("reports how long the requests of a trace took, as long as they are remembered", () => {
   let now = 5;
   const times: number[] = [];
-  const served = new ServedRequests({ now: () => now as Millis }, ({ ms }) => {
-    times.push(ms);
-  });
+  const served = new ServedRequests((_instance, ms) => times.push(ms));
+  const clock = { now: () => now } as Clock;
+  const gate = new Gate({ self: "self" as NodeId, clock, find: () => web, onIdle: () => {} });
+  gate.watch({ onEnd: (visit) => served.add(visit, now - visit.startedAt) });
   const serve = (trace: string | undefined) => {
     head.traceparent = trace === undefined ? 0 : SCRATCH;
     if (trace !== undefined) writeText(`00-${trace}-00f067aa0ba902b7-01`, SCRATCH);
-    return served.enter("peer" as NodeId, web, { answered: () => 0, end() {} }, "http");
+    return gate.admit("peer" as NodeId, web, 80, ARRIVED_REQUEST, "") as Visit;
   };
   const [first, second] = ["0af7651916cd43dd8448eb211c80319c", "f".repeat(32)];
   const visits = [serve(first), serve(second), serve(undefined)];
@@ -32,9 +36,9 @@ it("reports how long the requests of a trace took, as long as they are remembere
   expect([served.of(first), served.of(second)]).toEqual([[row], [row]]);
   expect(times).toEqual([7, 7, 7]);
 
-  const slow = serve(first);
   for (let request = 0; request < 8_000; request += 1) serve(second).end();
-  slow.end();
+  // Its row has served a traced request before.
+  serve(undefined).end();
   expect(served.of(first)).toEqual([]);
   expect(served.of(second)).toHaveLength(8_000);
 });

@@ -4,7 +4,8 @@ import type { ToMain } from "../../../agent/threads/messages.ts";
 import { deliver, Outbox } from "../../../agent/threads/outbox.ts";
 import type { DecisionRecord } from "../../../core/record.ts";
 import { isOrdinary } from "../../../core/record-rows.ts";
-import type { NodeId, ServiceKey } from "../../../core/types.ts";
+import type { TraceId } from "../../../core/trace.ts";
+import type { Millis, NodeId, ServiceKey } from "../../../core/types.ts";
 import { VirtualClock } from "../../virtual-clock.ts";
 import { decisionRecord } from "../telemetry/record.ts";
 
@@ -68,13 +69,11 @@ it("everything arrives as it was reported, and in the same order", () => {
         outbox.addRecord(record);
         sent.records.push(record);
         const service = one as ServiceKey;
-        const served = { peer: "peer" as NodeId, startedMs: ms / 2, ms };
-        const trace = [1, ms, -3, 4];
-        outbox.addServed(
-          { ...served, instance: { service, id: other, protocol: "http", ports: [] }, number: 0 },
-          trace,
-        );
-        sent.served.push({ ...served, service, instance: other, trace });
+        const trace: TraceId = [1, ms, -3, 4];
+        const served = { peer: "peer" as NodeId, startedAt: (ms / 2) as Millis, trace };
+        const registered = { service, id: other, protocol: "http", ports: [] } as const;
+        outbox.addServed({ ...served, registered }, ms);
+        sent.served.push({ ...served, service, instance: other, ms });
         const report = {
           service,
           caller: other,

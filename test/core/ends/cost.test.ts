@@ -3,11 +3,14 @@
  * write, a frame, a timer or many objects to every request fails here, long before a benchmark
  * shows it.
  */
+
 import { Session } from "node:inspector/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, it, vi } from "vitest";
 import { tuneV8 } from "../../../agent/daemon/v8-flags.ts";
+import { isOrdinary } from "../../../core/record-rows.ts";
+import { releaseRecord } from "../../../core/router/draft-record.ts";
 import { Carrier } from "../../../core/stream/carrier.ts";
 import { SimConn } from "../../../sim/wire/conn.ts";
 import { World } from "../link/world.ts";
@@ -59,6 +62,10 @@ class Load {
   readonly #sockets = Array.from({ length: CLIENTS }, () => this.mesh.http());
 
   constructor() {
+    // As an agent does once it has copied them.
+    this.mesh.onRecord = (record) => {
+      if (isOrdinary(record)) releaseRecord(record);
+    };
     for (const socket of this.#sockets) {
       socket.onData = (piece) => {
         if (piece.includes("ok")) this.answered += 1;
@@ -106,9 +113,12 @@ it("stays within its budget of writes, batches, frames, timers and memory", asyn
   // The requests of one turn share a batch, and all timeouts share a few timers.
   expect(cost.batches).toBeLessThan(0.12);
   expect(cost.timers).toBeLessThan(0.01);
+  // Code that is not optimized yet allocates every fraction and every iterator.
+  load.ask(15 * ROUNDS);
   const former = load.answered;
   const bytes = await allocatedBytes(() => load.ask(ROUNDS), true);
-  expect(bytes / (load.answered - former)).toBeLessThan(6_000);
+  // 1,100 in a process of its own, of which a third are the two streams.
+  expect(bytes / (load.answered - former)).toBeLessThan(2_000);
 });
 
 it("leaves nothing behind that only a full garbage collection would free", async () => {
@@ -121,7 +131,6 @@ it("leaves nothing behind that only a full garbage collection would free", async
   const run = () => {
     for (let times = 0; times < 10; times += 1) {
       load.ask(2 * ROUNDS);
-      load.mesh.records.length = 0;
       for (const { sent } of load.channels) sent.length = 0;
       collect({ type: "minor" });
     }

@@ -1,7 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ARRIVED_CONNECTION } from "../../../core/ends/arrived-head.ts";
-import { Gate, type Visit, type Wanted } from "../../../core/ends/gate.ts";
+import { Gate, type Wanted } from "../../../core/ends/gate.ts";
+import type { Visit } from "../../../core/ends/visit.ts";
 import { GrapevineError } from "../../../core/errors.ts";
 import type { NodeId } from "../../../core/types.ts";
 import type { InstanceView } from "../../../core/view.ts";

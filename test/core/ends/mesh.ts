@@ -82,7 +82,7 @@ export class Mesh {
       carrierTo: (peer, waiter) =>
         peer === FRONT ? loopback : front.links.carrierTo(peer, peer, waiter),
       stopWaiting: (peer, waiter) => front.links.stopWaiting(peer, waiter),
-      onRecord: (record) => this.records.push(record),
+      onRecord: (record) => this.onRecord(record),
     });
     this.#context = {
       name: "proxy",
@@ -100,6 +100,7 @@ export class Mesh {
   }
 
   view: MeshView;
+  onRecord = (record: DecisionRecord): void => void this.records.push(record);
 
   /** A client of the proxy. */
   http(): SimSocket {

@@ -171,7 +171,7 @@ describe("a peer that violates the protocol", () => {
     ["more than the window", [opening, ...Array(12).fill(frame(1, DATA, new Uint8Array(60_000)))]],
   ])("is reported: %s", (_name, frames) => {
     const victim = new Victim();
-    const rules = frames.map((each) => victim.receive(each));
+    const rules = frames.map((each) => victim.receive(Buffer.from(each)));
     expect(rules.filter((rule) => rule !== undefined)).not.toHaveLength(0);
   });
 
@@ -179,7 +179,7 @@ describe("a peer that violates the protocol", () => {
     const words32 = fc.array(fc.oneof(fc.integer(), fc.nat({ max: 8 })), { maxLength: 40 });
     fc.assert(
       fc.property(words32, (values) => {
-        new Victim().receive(new Uint8Array(Int32Array.from(values).buffer));
+        new Victim().receive(Buffer.from(Int32Array.from(values).buffer));
       }),
     );
   });

@@ -48,13 +48,13 @@ function checkServed(word: number, input: Uint8Array): void {
   const end = READ + input.length;
   const start = requestStart(READ, end);
   if (start < 0) return;
-  const opening = readOpening(READ, start);
+  const opening = { ...readOpening(READ, start) };
   const again = writeOpening(opening, SCRATCH);
   same("an opening", readOpening(SCRATCH, again), opening);
   const body = readArrivedRequest(word, start, end, "spiffe://mesh/node/a");
   if (body instanceof GrapevineError) return;
   const visit = { answered: () => 0, end() {} };
-  const served = new ServedRequest({} as Stream, word, { now: () => 0 }, visit, false);
+  const served = ServedRequest.open({} as Stream, word, { now: () => 0 }, visit, false);
   const stop = served.encode(word, body, end);
   if (stop instanceof GrapevineError || served.asksUpgrade) return;
   const written = latin1(readText(SCRATCH, stop));

@@ -70,7 +70,7 @@ export class LocalPath {
     const seen = this.seen;
     this.requests = new (class extends Requests {
       override create(front: FrontRequest, body: BodyReader, caller: Caller) {
-        seen.push(front);
+        seen.push({ ...front, head: { ...front.head } });
         return super.create(front, body, caller);
       }
     })({
