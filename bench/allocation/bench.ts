@@ -4,12 +4,13 @@
  * lists where.
  */
 import { Fleet } from "../../test/integration/fleet.ts";
+import { INSPECTED, Inspector } from "../../test/integration/inspector.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { ask, startService, Workplace } from "../harness/processes.ts";
 import { Measurements } from "../harness/report.ts";
 import type { LoadOrder, LoadResult } from "../http/client.ts";
 import { OWN_NAME, SERVICE_HOST, startAgents } from "../http/pairs.ts";
-import { HeapSampler, INSPECTED } from "./heap-sampler.ts";
+import { startSampling, stopSampling } from "./heap-profile.ts";
 
 const CONNECTIONS = 64;
 const DEFAULT_ROUNDS = 3;
@@ -31,8 +32,8 @@ export async function run(options: BenchOptions): Promise<Outcome> {
     const fixed = { port, pids: [], host: SERVICE_HOST, connections: CONNECTIONS, warmUpMs: 0 };
     return ask<LoadResult>(client, { ...fixed, seconds } satisfies LoadOrder);
   };
-  using caller = await HeapSampler.attach(front.log());
-  using server = await HeapSampler.attach(back.log());
+  using caller = await Inspector.attach(front);
+  using server = await Inspector.attach(back);
   options.progress("warming up");
   await load(WARM_UP_SECONDS);
   const measurements = new Measurements();
@@ -40,9 +41,9 @@ export async function run(options: BenchOptions): Promise<Outcome> {
   let functions: string[] = [];
   for (let round = 1; round <= rounds; round += 1) {
     options.progress(`round ${round} of ${rounds}`);
-    await Promise.all([caller.start(), server.start()]);
+    await Promise.all([startSampling(caller), startSampling(server)]);
     const { completed } = await load(options.seconds ?? DEFAULT_SECONDS);
-    const [ofCaller, ofServer] = await Promise.all([caller.stop(), server.stop()]);
+    const [ofCaller, ofServer] = await Promise.all([stopSampling(caller), stopSampling(server)]);
     const sum = [...ofCaller.values(), ...ofServer.values()].reduce((all, bytes) => all + bytes);
     measurements.add(OWN_NAME, ALLOCATED, sum / completed);
     functions = [

@@ -7,6 +7,7 @@ export const INSPECTED = { NODE_OPTIONS: "--inspect=127.0.0.1:0" };
 
 interface Message {
   readonly id?: number;
+  readonly result?: unknown;
   readonly method?: string;
   readonly params?: {
     readonly sessionId?: string;
@@ -34,19 +35,19 @@ export class Inspector implements Disposable {
     const socket = new WebSocket(address);
     await once(socket, "open");
     const inspector = new Inspector(socket);
-    await inspector.#send("NodeWorker.enable", { waitForDebuggerOnStart: false });
+    await inspector.send("NodeWorker.enable", { waitForDebuggerOnStart: false });
     return inspector;
   }
 
   /** Resolves once the code has run in the main thread. */
   async run(code: string): Promise<void> {
-    await this.#send("Runtime.evaluate", { expression: code });
+    await this.send("Runtime.evaluate", { expression: code });
   }
 
   /** Starts the code in one of the data threads. */
   async runInDataThread(code: string): Promise<void> {
     const message = { id: 1, method: "Runtime.evaluate", params: { expression: code } };
-    await this.#send("NodeWorker.sendMessageToWorker", {
+    await this.send("NodeWorker.sendMessageToWorker", {
       sessionId: this.#workers[0],
       message: JSON.stringify(message),
     });
@@ -56,14 +57,16 @@ export class Inspector implements Disposable {
     this.#socket.close();
   }
 
-  #send(method: string, params: object): Promise<void> {
+  /** Calls a method of the inspector's protocol in the main thread, and returns its result. */
+  send(method: string, params: object = {}): Promise<unknown> {
     this.#lastId += 1;
     const id = this.#lastId;
-    const answered = new Promise<void>((resolve) => {
+    const answered = new Promise((resolve) => {
       const onMessage = (data: unknown) => {
-        if ((JSON.parse(String(data)) as Message).id !== id) return;
+        const message = JSON.parse(String(data)) as Message;
+        if (message.id !== id) return;
         this.#socket.off("message", onMessage);
-        resolve();
+        resolve(message.result);
       };
       this.#socket.on("message", onMessage);
     });
