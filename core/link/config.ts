@@ -4,8 +4,10 @@
  */
 
 /** The protocol version of this agent, and the oldest one that it supports. */
-const LINK_VERSION = 2;
+const LINK_VERSION = 3;
 const LINK_VERSION_OLDEST = 2;
+/** Earlier versions close the link when credit is taken back. */
+export const NEGATIVE_CREDIT_VERSION = 3;
 
 /** Fits into one Noise message: 65,535 bytes less the tag and the message kind. */
 export const BATCH_BYTES = 65_535 - 16 - 1;

@@ -14,6 +14,8 @@ import type { Lane } from "./lane.ts";
 export interface CarrierHost {
   readonly peer: NodeId;
   readonly held: HeldBytes;
+  /** The peer accepts negative credit. */
+  readonly mayNarrow: boolean;
   takeFromPool(wanted: number): number;
   giveToPool(bytes: number): void;
   /** Greater than all previous ids. */
@@ -80,7 +82,7 @@ export class LinkCarrier extends Carrier {
 
   /** A power of two, so that all windows are narrowed only a few times while the budget fills. */
   override windowLimit(stream: Stream): number {
-    if (!stream.isServed) return WINDOW_BYTES_MAX;
+    if (!stream.isServed || !this.#host.mayNarrow) return WINDOW_BYTES_MAX;
     const share = this.#host.held.windowBytes(this.peer) / Math.max(1, this.servedSize);
     let limit = WINDOW_BYTES_MAX;
     while (limit > share && limit > WINDOW_BYTES_MIN) limit /= 2;

@@ -8,7 +8,7 @@ import { type Executed, GrapevineError } from "../errors.ts";
 import type { Clock, CloseReason, LinkChannel } from "../seams.ts";
 import type { Millis, NodeId } from "../types.ts";
 import { type CallDone, CallTable, ServedCalls } from "./calls.ts";
-import { type LinkConfig, ONE_WAY } from "./config.ts";
+import { type LinkConfig, NEGATIVE_CREDIT_VERSION, ONE_WAY } from "./config.ts";
 import { encodeError, linkLost } from "./failures.ts";
 import {
   type Agreed,
@@ -273,6 +273,10 @@ export class Mux implements FrameSink, CarrierHost {
   }
 
   /** CarrierHost. */
+
+  get mayNarrow(): boolean {
+    return (this.#hello?.version ?? 0) >= NEGATIVE_CREDIT_VERSION;
+  }
 
   takeFromPool(wanted: number): number {
     const taken = Math.min(wanted, this.#pool);

@@ -69,6 +69,10 @@ class Upload implements StreamEnd {
     this.#stream.send(OPEN, this.#stream.frame(), 0);
   }
 
+  get room(): number {
+    return this.#stream.room;
+  }
+
   send(bytes: number): void {
     this.outcome = "open";
     this.#leftBytes = bytes;
@@ -149,6 +153,14 @@ describe("uploads that are not read", () => {
     expect(outcomes(open(a, 1))).toEqual(["overloaded no"]);
     send(read, MIB);
     expect([outcomes(stalled), outcomes(read)]).toEqual([["open"], ["sent"]]);
+  });
+
+  it("from agents of version 2 get no negative credit, and still stay below the limit", () => {
+    world.node("b", { acceptStream: readers.accept });
+    const uploads = open(world.node("a", { config: { version: 2 } }), 700);
+    send(uploads, MIB);
+    expect(uploads.filter(({ room }) => room < 0)).toEqual([]);
+    expect(readers.peakBytes).toBeLessThan(heldBytesPerPeerMax);
   });
 
   it("are aborted at the limit if more is in transit than there is room for", () => {
