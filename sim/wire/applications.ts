@@ -14,6 +14,7 @@ import type { Loop, SimSocket } from "./socket.ts";
 export const QUIRKS = [
   ...["caller aborts", "caller stops sending", "caller stalls", "caller pipelines"],
   ...["caller half-closes", "caller closes", "caller uses CONNECT"],
+  ...["caller upgrades", "caller expects 100", "caller sends late"],
   ...["instance answers early", "instance reads no more", "instance stalls", "instance hints"],
   ...["instance closes", "body until close"],
 ] as const;
@@ -71,6 +72,11 @@ export class Applications {
   drawWindowBytes(): number {
     return this.pick(WINDOWS_BYTES);
   }
+
+  readonly onInvalidResponse = (flaw: string): void => {
+    const { fleet, node } = this;
+    fleet.emit({ kind: "outcome", node, request: "?", status: 0, error: "invalid", flaw });
+  };
 
   /** Reads nothing for a while. */
   stall(socket: SimSocket): void {

@@ -8,7 +8,7 @@ import {
   pathOf,
   requestContent,
 } from "../workload/payload.ts";
-import type { Applications } from "./applications.ts";
+import type { Applications, Quirk } from "./applications.ts";
 import {
   cutShort,
   type Fields,
@@ -39,13 +39,14 @@ export class Call implements Reader {
   readonly question: Question;
   readonly content: Content;
   isOver = false;
-  /** It shares the fate of an earlier request on its connection. */
+  /** It has had to wait for an earlier request on its connection. */
   isPipelined = false;
+  /** Ends the exchange on its current connection. */
+  abort = () => {};
   readonly #apps: Applications;
   readonly #owner: CallOwner;
   readonly #observer: ResponseObserver;
   readonly #isGrpc: boolean;
-  #abort = () => {};
 
   constructor(
     apps: Applications,
@@ -61,27 +62,30 @@ export class Call implements Reader {
     this.#owner = owner;
     this.#isGrpc = isGrpc;
     this.#observer = observer;
-    apps.loop.after(TIMEOUT_MS, () => this.#giveUp(this.#shared("timeout")));
+    apps.loop.after(TIMEOUT_MS, () =>
+      this.#giveUp(this.isPipelined ? "timeout in a pipeline" : "timeout"),
+    );
     if (apps.has("caller aborts", this.path)) {
       apps.loop.after(apps.below(ABORT_US_MAX, this.path, 1) / 1_000, () => this.#giveUp(ABORTED));
     }
   }
 
-  /** `abort` ends the exchange on this connection. Returns false if the request stays incomplete. */
-  send(sink: Sink, abort: () => void, more: Fields = {}): boolean {
+  send(sink: Sink, more: Fields = {}): void {
     const apps = this.#apps;
-    const { content, path } = this;
-    const isCut = content.body !== 0 && apps.has("caller stops sending", path);
+    const { content, path, abort } = this;
+    const has = (quirk: Quirk) => content.body !== 0 && apps.has(quirk, path);
     const stop = () =>
       apps.loop.after(apps.below(4, path, 2), () => {
         this.fail(ABORTED);
         abort();
       });
-    const out = isCut ? cutShort(sink, apps.below(content.bytes.length, path, 3), stop) : sink;
-    this.#abort = abort;
-    out.head({ ...this.#fields(more), ...more });
-    new PayloadWriter(content, out.body, out.end).resume();
-    return !isCut;
+    const cutAt = apps.below(content.bytes.length, path, 3);
+    const out = has("caller stops sending") ? cutShort(sink, cutAt, stop) : sink;
+    const body = new PayloadWriter(content, out.body, out.end);
+    const expect = has("caller expects 100") ? { expect: "100-continue" } : {};
+    out.head({ ...this.#fields(more), ...expect, ...more });
+    if (has("caller sends late")) apps.loop.after(apps.below(8, path, 9), () => body.resume());
+    else body.resume();
   }
 
   head(fields: Fields): void {
@@ -105,7 +109,7 @@ export class Call implements Reader {
   }
 
   lost(why: "closed" | "reset" | "refused"): void {
-    if (why !== "refused") this.#failAsRecorded(this.#shared(`connection ${why}`));
+    if (why !== "refused") this.#failAsRecorded(`connection ${why}`);
     else if (!this.isOver) this.#owner.sendAgain(this);
   }
 
@@ -115,10 +119,6 @@ export class Call implements Reader {
     this.#observer.onError({ short: error });
   }
 
-  #shared(error: string): string {
-    return this.isPipelined ? `${error} in a pipeline` : error;
-  }
-
   #failAsRecorded(otherwise: string): void {
     this.fail(this.#owner.takeError(this.path) ?? otherwise);
   }
@@ -126,7 +126,7 @@ export class Call implements Reader {
   #giveUp(error: string): void {
     if (this.isOver) return;
     this.fail(error);
-    this.#abort();
+    this.abort();
   }
 
   #fields(more: Fields): Fields {

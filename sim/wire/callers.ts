@@ -1,16 +1,15 @@
 /**
- * The callers of a machine and their connections to its agent. Requests to a TCP service are sent
- * as HTTP/1.1 through a tunnel of their own, so that both ends can check the bytes.
+ * The callers of a machine and their connections to its agent. A tunnel carries one request in
+ * HTTP/1.1, so that both ends can check the bytes.
  */
 import { CODE } from "../../core/http2/frames.ts";
 import type { DecisionRecord } from "../../core/record.ts";
 import type { Question, ResponseObserver } from "../node/caller.ts";
 import { protocolOf } from "../plans/plan.ts";
 import type { Applications } from "./applications.ts";
-import { ABORTED, Call, type CallOwner } from "./call.ts";
-import { Http1Parser, http1Writer } from "./http1.ts";
+import { Call, type CallOwner } from "./call.ts";
+import { Http1Connection, type Tunnel } from "./http1-connection.ts";
 import { Http2Session } from "./http2.ts";
-import { type Fields, guarded, ProtocolError, type Reader, UNTIL_CLOSE } from "./message.ts";
 import type { SimSocket } from "./socket.ts";
 
 /** Opens a connection to the proxy, or to the port of a TCP service; undefined if it is refused. */
@@ -18,8 +17,6 @@ export type Connect = (remote: string, service?: string) => SimSocket | undefine
 
 const STREAMS_MAX = 100;
 const PIPELINED_MAX = 4;
-/** Well before the agent closes an idle connection. */
-const REUSE_MS = 60_000;
 
 export class Callers implements CallOwner {
   readonly #apps: Applications;
@@ -46,7 +43,8 @@ export class Callers implements CallOwner {
     loop.after(0, () => {
       if (call.isOver) return;
       const isHttp2 = this.#apps.below(100, call.path, 4) < 100 * (fleet.plan.wire?.http2 ?? 0);
-      if (protocolOf(fleet.plan, call.question.service) === "tcp") this.#sendInTunnel(call);
+      const tunnel = this.#tunnelOf(call);
+      if (tunnel !== undefined) this.#sendInTunnel(call, tunnel);
       else if (isHttp2) this.#sendAsHttp2(call);
       else this.#sendAsHttp1(call);
     });
@@ -67,9 +65,9 @@ export class Callers implements CallOwner {
 
   #sendAsHttp1(call: Call): void {
     const apps = this.#apps;
-    this.#http1 = this.#http1.filter(({ isReusable }) => isReusable);
+    this.#http1 = this.#http1.filter(({ isReusable, size }) => isReusable || size > 0);
     const depth = apps.has("caller pipelines", call.path) ? PIPELINED_MAX : 1;
-    const usable = this.#http1.filter(({ size }) => size < depth);
+    const usable = this.#http1.filter(({ isReusable, size }) => isReusable && size < depth);
     let connection = usable.find(({ size }) => size > 0) ?? usable.at(-1);
     if (connection === undefined) {
       const socket = this.#open(call);
@@ -80,15 +78,22 @@ export class Callers implements CallOwner {
     connection.send(call, apps.has("caller closes", call.path) ? { connection: "close" } : {});
   }
 
-  #sendInTunnel(call: Call): void {
-    const { path, question, content } = call;
-    const usesProxy = this.#apps.has("caller uses CONNECT", path);
-    const socket = this.#open(call, usesProxy ? undefined : question.service);
-    if (socket === undefined) return;
-    const connection = new Http1Connection(this.#apps, socket, true);
-    if (usesProxy) connection.connect(`${question.service}.mesh:80`);
-    const isUnframed = content.body !== "chunked" && this.#apps.has("body until close", path);
-    connection.send(call, isUnframed ? { [UNTIL_CLOSE]: "yes" } : {});
+  #sendInTunnel(call: Call, tunnel: Tunnel): void {
+    const socket = this.#open(call, tunnel === "port" ? call.question.service : undefined);
+    if (socket !== undefined) new Http1Connection(this.#apps, socket).sendInTunnel(call, tunnel);
+  }
+
+  #tunnelOf({ path, question }: Call): Tunnel | undefined {
+    const apps = this.#apps;
+    const protocol = protocolOf(apps.fleet.plan, question.service);
+    const isPlain = question.workload === undefined;
+    if (isPlain && apps.has("caller uses CONNECT", path)) {
+      return protocol === "tcp" ? "CONNECT" : "CONNECT to HTTP";
+    }
+    if (protocol === "tcp") return "port";
+    // The handshake may be retried.
+    const mayUpgrade = isPlain && protocol === "http" && question.isIdempotent;
+    return mayUpgrade && apps.has("caller upgrades", path) ? "upgrade" : undefined;
   }
 
   #sendAsHttp2(call: Call): void {
@@ -99,12 +104,17 @@ export class Callers implements CallOwner {
     if (this.#http2?.session.isGoing !== false) {
       const socket = this.#open(call);
       if (socket === undefined) return;
-      const options = { windowBytes: apps.drawWindowBytes(), streamsMax: 0, onFlaw: flawOf(apps) };
+      const options = {
+        windowBytes: apps.drawWindowBytes(),
+        streamsMax: 0,
+        onFlaw: apps.onInvalidResponse,
+      };
       this.#http2 = { session: new Http2Session(socket, options), socket };
     }
     const { session, socket } = this.#http2;
     const stream = session.open(call);
-    call.send(stream, () => stream.reset(CODE.cancel));
+    call.abort = () => stream.reset(CODE.cancel);
+    call.send(stream);
     if (apps.has("caller stalls", call.path)) apps.stall(socket);
     if (apps.has("caller closes", call.path)) session.goAway();
   }
@@ -113,103 +123,5 @@ export class Callers implements CallOwner {
     const socket = this.#connect(call.path, service);
     if (socket === undefined) call.fail("connection refused");
     return socket;
-  }
-}
-
-function flawOf({ fleet, node }: Applications): (flaw: string) => void {
-  return (flaw) =>
-    fleet.emit({ kind: "outcome", node, request: "?", status: 0, error: "invalid", flaw });
-}
-
-/** The agent may close a connection rather than read this much of a request that was answered. */
-const UNREAD_BYTES_MAX = 256 * 1024;
-
-class Http1Connection {
-  readonly #apps: Applications;
-  readonly #socket: SimSocket;
-  readonly #isTunnel: boolean;
-  /** In the order of their responses. */
-  readonly #calls: Call[] = [];
-  #isLast = false;
-  #isConnecting = false;
-  /** Otherwise the last request stays incomplete, and is about to be aborted. */
-  #isWhole = true;
-  #usedAtMs = 0;
-
-  constructor(apps: Applications, socket: SimSocket, isTunnel = false) {
-    this.#apps = apps;
-    this.#socket = socket;
-    this.#isTunnel = isTunnel;
-    const parser = new Http1Parser((fields) => this.#onResponse(fields));
-    socket.onData = guarded((piece) => parser.feed(piece), flawOf(apps));
-    socket.onReset = () => this.#lose("reset");
-    socket.onEnd = () => {
-      parser.finish();
-      if (this.#isWhole) socket.end();
-      this.#lose("closed");
-    };
-  }
-
-  get size(): number {
-    return this.#calls.length;
-  }
-
-  get isReusable(): boolean {
-    return !this.#isLast && this.#apps.nowMs - this.#usedAtMs < REUSE_MS;
-  }
-
-  /** Does not wait for the response. */
-  connect(authority: string): void {
-    this.#isConnecting = true;
-    this.#socket.write(`CONNECT ${authority} HTTP/1.1\r\nHost: ${authority}\r\n\r\n`);
-  }
-
-  send(call: Call, more: Fields): void {
-    const apps = this.#apps;
-    const { path, content } = call;
-    call.isPipelined ||= this.size > 0;
-    this.#calls.push(call);
-    this.#usedAtMs = apps.nowMs;
-    // A regular close would end a body that is not framed.
-    const isHard = UNTIL_CLOSE in more || apps.below(2, path, 5) === 0;
-    this.#isWhole = call.send(http1Writer(this.#socket), () => this.#abort(isHard), more);
-    const isEnding = this.#isWhole && apps.has("caller half-closes", path);
-    if (isEnding) this.#socket.end();
-    if (apps.has("caller stalls", path)) apps.stall(this.#socket);
-    this.#isLast ||= !this.#isWhole || isEnding || "connection" in more;
-    this.#isLast ||= content.bytes.length > UNREAD_BYTES_MAX;
-  }
-
-  #onResponse(fields: Fields): Reader | undefined {
-    const isEstablished = this.#isConnecting && fields[":status"] === "200";
-    this.#isConnecting = false;
-    if (isEstablished || this.#socket.isClosed) return undefined;
-    const [call] = this.#calls;
-    if (call === undefined) throw new ProtocolError("a response without a request");
-    const isLast = fields["connection"] === "close" || this.#isTunnel;
-    this.#isLast ||= isLast;
-    return {
-      head: (head) => call.head(head),
-      body: (chunk) => call.body(chunk),
-      lost: (why) => call.lost(why),
-      end: (trailers) => {
-        this.#calls.shift();
-        call.end(trailers);
-        // The agent has promised not to process those that follow (RFC 9112 §9.6).
-        if (isLast) this.#lose("refused");
-      },
-    };
-  }
-
-  #abort(isHard: boolean): void {
-    if (isHard) this.#socket.reset();
-    else this.#socket.close();
-    this.#isLast = true;
-    for (const call of this.#calls.splice(0)) call.fail(ABORTED);
-  }
-
-  #lose(why: "closed" | "reset" | "refused"): void {
-    this.#isLast = true;
-    for (const call of this.#calls.splice(0)) call.lost(why);
   }
 }

@@ -48,13 +48,13 @@ function isFramed(fields: Fields): boolean {
 /** A parser that yields whenever it needs more input. */
 type Parsing<Result = void> = Generator<void, Result>;
 
-/** Reads the messages of a connection, and skips informational responses. */
+/** Reads the messages of a connection. */
 export class Http1Parser {
   readonly #parsing: Parsing;
   #bytes: Buffer = Buffer.alloc(0);
   #untilClose: Reader | undefined;
 
-  /** `next` returns the reader of the message that begins; undefined to skip its head. */
+  /** `next` returns the reader of the message that begins; undefined if it is only a head. */
   constructor(next: (fields: Fields) => Reader | undefined) {
     this.#parsing = this.#messages(next);
   }
@@ -73,7 +73,7 @@ export class Http1Parser {
   *#messages(next: (fields: Fields) => Reader | undefined): Parsing {
     for (;;) {
       const fields = { ...firstLine(yield* this.#line()), ...fieldsOf(yield* this.#section()) };
-      const reader = fields[":status"]?.[0] === "1" ? undefined : next(fields);
+      const reader = next(fields);
       if (reader === undefined) continue;
       reader.head(fields);
       const length = fields["content-length"];

@@ -71,9 +71,9 @@ export class Served implements Reader {
         },
       },
     );
-    if (fields[":method"] !== "GET" && apps.has("instance answers early", path)) {
-      this.#serving.execute();
-    }
+    const isEarly = fields[":method"] !== "GET" && apps.has("instance answers early", path);
+    if (isEarly) this.#serving.execute();
+    else if ("expect" in fields) out.head({ ":status": "100" });
   }
 
   body(chunk: Uint8Array): void {

@@ -1,4 +1,4 @@
-/** How simulated instances treat their connections. A TCP service reads one request in HTTP/1.1. */
+/** How simulated instances treat their connections. A tunnel carries one request in HTTP/1.1. */
 import type { LocalInstance } from "../../core/ends/gate.ts";
 import { CODE } from "../../core/http2/frames.ts";
 import { Http1Parser, http1Writer } from "./http1.ts";
@@ -32,17 +32,24 @@ class Http1Server implements Channel {
   /** The latest request. */
   #served: Served | undefined;
   #isUnframed = false;
+  #isTunnel: boolean;
 
   constructor(servers: Servers, socket: SimSocket, instance: LocalInstance) {
     this.#servers = servers;
     this.socket = socket;
     this.instance = instance;
+    this.#isTunnel = instance.protocol === "tcp";
   }
 
   listen(onFlaw: (flaw: string) => void): void {
     const { socket } = this;
-    const parser = new Http1Parser(() => {
+    const parser = new Http1Parser((fields) => {
       if (this.#isBusy) throw new ProtocolError("a request before the previous one was answered");
+      if ("upgrade" in fields) {
+        this.#isTunnel = true;
+        socket.write("HTTP/1.1 101 OK\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n");
+        return undefined;
+      }
       this.#served = new Served(this.#servers, this);
       return this.#served;
     });
@@ -50,7 +57,7 @@ class Http1Server implements Channel {
     socket.onReset = socket.onClose = () => this.#served?.lost();
     socket.onEnd = () => {
       parser.finish();
-      if (this.instance.protocol !== "tcp") this.#close("closed");
+      if (!this.#isTunnel) this.#close("closed");
       else this.#servers.apps.loop.after(HALF_OPEN_MS, () => this.#close("reset"));
     };
   }
@@ -58,7 +65,7 @@ class Http1Server implements Channel {
   begin(path: string): Sink {
     const { apps } = this.#servers;
     const served = this.#served;
-    const isLast = this.instance.protocol === "tcp" || apps.has("instance closes", path);
+    const isLast = this.#isTunnel || apps.has("instance closes", path);
     const writer = http1Writer(this.socket);
     return {
       head: (fields) => {
@@ -72,7 +79,8 @@ class Http1Server implements Channel {
         writer.end(trailers);
         if (isLast) this.socket.end();
         apps.loop.after(IDLE_MS, () => {
-          if (this.#served === served && !this.#isBusy) this.#close("closed");
+          if (this.#served === served && !this.#isBusy && (isLast || !this.#isTunnel))
+            this.#close("closed");
         });
       },
     };

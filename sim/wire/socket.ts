@@ -51,6 +51,7 @@ export class SimSocket {
   #inputEnd: "end" | "reset" | undefined;
   #isEndTold = false;
   #isEnding = false;
+  #needsDrain = false;
   #isPaused = false;
   #isAwake = false;
   #isPoked = false;
@@ -82,6 +83,7 @@ export class SimSocket {
       peer.#inputBytes += data.length;
       peer.#wake();
       this.queuedBytes = this.#unsentBytes;
+      this.#needsDrain ||= this.queuedBytes > 0;
     }
   }
 
@@ -153,6 +155,7 @@ export class SimSocket {
     if (this.#writeError !== undefined) return;
     const error = socketError(this.#inputEnd === "end" ? "EPIPE" : "ECONNRESET", "write");
     this.#writeError = error;
+    this.#needsDrain = false;
     this.queuedBytes = 0;
     this.#wake();
     this.#loop.after(LAST_INPUT_MS, () => this.#finish(error));
@@ -166,7 +169,8 @@ export class SimSocket {
 
   readonly #turn = (): void => {
     this.#isAwake = false;
-    if (this.queuedBytes > 0 && this.#unsentBytes === 0 && !this.isClosed) {
+    if (this.#needsDrain && this.#unsentBytes === 0 && !this.isClosed) {
+      this.#needsDrain = false;
       this.queuedBytes = 0;
       // Node emits no "drain" after the end.
       if (!this.#isEnding) this.onDrain();
@@ -185,7 +189,7 @@ export class SimSocket {
     } else if (this.#inputBytes > 0) {
       const piece = this.#take(this.#drawLength());
       if (this.#inputBytes > 0 || this.#inputEnd !== undefined) this.#wake();
-      if (this.#peer.queuedBytes > 0 && this.#peer.#unsentBytes === 0) this.#peer.#wake();
+      if (this.#peer.#needsDrain && this.#peer.#unsentBytes === 0) this.#peer.#wake();
       this.onData(piece);
     } else if (this.#inputEnd === "reset") {
       this.#finish(this.#writeError ?? socketError("ECONNRESET", "read"));

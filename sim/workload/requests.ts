@@ -13,6 +13,10 @@ const KEYS = 1_000;
 /** Share of the repeatable requests that have a body nevertheless. */
 const PUT_SHARE = 0.2;
 
+/** On sockets, a node sends this many requests almost at once, so that they meet on connections. */
+const CLUMP_REQUESTS = 10;
+const CLUMP_PAUSE_US = 300;
+
 export interface DrawnRequest {
   /** Pause after the previous request. */
   readonly pauseUs: number;
@@ -28,13 +32,15 @@ export interface DrawnRequest {
 export function drawRequest({ seed, nodes, workload, wire }: Plan, number: number): DrawnRequest {
   const stream = streamKey(seed, 0x30ad);
   const at = number * STRIDE;
-  const meanUs = 1_000_000 / workload.requestsPerSecond;
+  const clump = wire === undefined ? 1 : CLUMP_REQUESTS;
+  const place = number % clump;
+  const meanUs = place === 0 ? (clump * 1_000_000) / workload.requestsPerSecond : CLUMP_PAUSE_US;
   const drawLength = wire === undefined ? drawBytes : drawWireBytes;
   const isKeyed = drawFloat(stream, at + 3) < workload.keyed;
   const kind = drawFloat(stream, at + 5);
   return {
     pauseUs: Math.ceil(2 * meanUs * drawFloat(stream, at)),
-    node: drawBelow(stream, at + 1, Math.min(nodes, workload.callers ?? nodes)),
+    node: drawBelow(stream, at - place * STRIDE + 1, Math.min(nodes, workload.callers ?? nodes)),
     service: `s${drawBelow(stream, at + 2, workload.services)}`,
     key: isKeyed ? `k${drawBelow(stream, at + 4, KEYS)}` : undefined,
     isIdempotent: kind >= workload.unsafe,

@@ -43,6 +43,10 @@ describe("a simulated socket", () => {
     writer.write(Buffer.alloc(BUFFER_BYTES + 7));
     world.run(1);
     expect([writer.queuedBytes, drains]).toEqual([7, 0]);
+    // A later write may find room before the writer is notified.
+    reader.onData = () => {
+      if (writer.queuedBytes > 0) writer.write("x");
+    };
     reader.resume();
     world.run(1);
     expect([writer.queuedBytes, drains]).toEqual([0, 1]);
