@@ -64,7 +64,7 @@ export default defineConfig({
           include: [TIMED],
           globalSetup: PACKAGED,
           // As on hosts with more processors than those where tests usually run.
-          env: { GRAPEVINE_DATA_THREADS: "1" },
+          env: { GRAPEVINE_DATA_THREADS: process.env["GRAPEVINE_DATA_THREADS"] ?? "1" },
           pool: "forks",
           maxWorkers: 1,
           fileParallelism: false,

@@ -13,7 +13,7 @@
  * on the safe side by one bucket: retries are counted over at least the window, requests over at
  * most the window. Refusals by an agent that is draining, or is not the owner, are redirections
  * that cost the service nothing. Their retries are not charged to the budget, so that a leaving
- * agent loses no request.
+ * agent loses no request. The threads of an agent earn their shares separately, and have one floor.
  *
  * Another instance is tried immediately. A retry at the same instance, or after an overload, waits
  * for an exponential delay, half of it random, so that callers do not retry in lockstep.
@@ -23,6 +23,7 @@ import { ATTEMPTS_MAX } from "../core/limits.ts";
 import type { Retries, RetryDecision, RetryQuestion } from "../core/router/policy.ts";
 import type { Random } from "../core/seams.ts";
 import type { Millis } from "../core/types.ts";
+import type { SharedWindow } from "./shared-window.ts";
 import { Window } from "./window.ts";
 
 export interface RetryConfig {
@@ -55,8 +56,11 @@ export class ServiceRetries implements Retries {
   #floorPerSecond: number;
   /** First: requests. Second: retries. */
   readonly #window: Window;
+  /** With several threads: the retries that their requests have not earned. They are not in `#window`. */
+  readonly #fromFloor: SharedWindow | undefined;
 
-  constructor(config: RetryConfig, random: Random) {
+  constructor(config: RetryConfig, random: Random, fromFloor?: SharedWindow) {
+    this.#fromFloor = fromFloor;
     this.#config = config;
     this.#random = random;
     this.#share = config.budgetShare;
@@ -100,23 +104,35 @@ export class ServiceRetries implements Retries {
       return { retry: false, why: "the deadline passes before the retry" };
     }
     if (error === undefined || !REDIRECTIONS.has(error.short)) {
-      if (this.tokens(now) < 1) return { retry: false, why: "the retry budget is spent" };
-      this.#window.addSecond(now);
+      if (!this.#spend(now)) return { retry: false, why: "the retry budget is spent" };
     }
     return { retry: true, delayMs };
   }
 
   takeHedge(now: Millis): boolean {
-    if (this.tokens(now) < 1) return false;
-    this.#window.addSecond(now);
-    return true;
+    return this.#spend(now);
   }
 
   tokens(now: Millis): number {
+    const floor = this.#floorPerSecond * this.#config.windowSeconds;
+    return Math.max(0, Math.floor(this.#balance(floor - (this.#fromFloor?.sum(now) ?? 0), now)));
+  }
+
+  #spend(now: Millis): boolean {
+    const fromFloor = this.#fromFloor;
+    fromFloor?.refresh(now);
+    if (this.tokens(now) < 1) return false;
+    if (fromFloor !== undefined && this.#balance(0, now) < 1) fromFloor.add(now);
+    else this.#window.addSecond(now);
+    return true;
+  }
+
+  /** What this thread has earned and not spent, on top of `floor`. */
+  #balance(floor: number, now: Millis): number {
     const { windowSeconds } = this.#config;
     const earned = this.#share * this.#window.first(windowSeconds, now);
     const spent = this.#window.second(windowSeconds + 1, now);
-    return Math.max(0, Math.floor(earned + this.#floorPerSecond * windowSeconds - spent));
+    return earned + floor - spent;
   }
 
   #backoffMs(attempts: number): number {

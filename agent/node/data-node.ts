@@ -145,7 +145,8 @@ export class DataNode<Instance extends LocalInstance> {
       isVital: isHandoverMessage,
       report: (event) => listener.onLinkEvent(event),
     });
-    this.routingPolicies = (options.policies ?? createRoutingPolicies)(random.fork("policies"));
+    const createPolicies = options.policies ?? createRoutingPolicies;
+    this.routingPolicies = createPolicies(random.fork("policies"), options.shared);
     this.services = new Services(
       this.routingPolicies,
       (instance, state) => listener.onBreaker?.(instance, state),

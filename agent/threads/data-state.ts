@@ -34,15 +34,15 @@ export class DataState {
   limits(): readonly LimitCount[] {
     const own = this.#node().protection.limits.counts();
     if (this.#threads === undefined) return own;
-    return mergeLimits([own, ...this.#threads.states().map(({ limits }) => limits)].flat());
+    const others = this.#threads.states().flatMap(({ limits }) => limits);
+    return mergeLimits([...own, ...others], this.#threads.ended.limits);
   }
 
   admission(): readonly AdmissionSnapshot[] {
     const own = this.#node().protection.admission.snapshot();
     if (this.#threads === undefined) return own;
-    return mergeAdmission(
-      [own, ...this.#threads.states().map(({ admission }) => admission)].flat(),
-    );
+    const others = this.#threads.states().flatMap(({ admission }) => admission);
+    return mergeAdmission([...own, ...others], this.#threads.ended.admission);
   }
 
   breakerOf(instance: InstanceView): BreakerState {

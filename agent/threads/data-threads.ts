@@ -2,7 +2,6 @@
  * The data threads of an agent, seen from its main thread. It starts them, tells them about the mesh, and
  * replaces one that has crashed.
  */
-import { availableParallelism } from "node:os";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { InstanceView } from "../../core/view.ts";
@@ -12,10 +11,10 @@ import type { DataLoop } from "../../transport/loop/data-loop.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { listenAt } from "../daemon/listen.ts";
 import type { ServiceListener } from "../daemon/service-listener.ts";
-import { inheritedProxy, unsharable } from "../daemon/systemd.ts";
 import type { Trust } from "../daemon/trust.ts";
 import type { Log } from "../telemetry/log.ts";
 import { Briefing } from "./briefing.ts";
+import { EndedCounts } from "./merged-state.ts";
 import type {
   ListenerData,
   Step,
@@ -26,11 +25,10 @@ import type {
 } from "./messages.ts";
 import { CAN_SHARE_PORTS, reservePort } from "./reserved-port.ts";
 import { createSharedMemory, MemoryNumbers } from "./shared-memory.ts";
+import { countThreads, thisHost } from "./thread-count.ts";
 import type { ThreadReports } from "./thread-reports.ts";
 import { ThreadWorker } from "./thread-worker.ts";
 
-/** Up to this many, the main thread serves requests by default: applications need the other processors. */
-const FEW_PROCESSORS = 2;
 /** A thread that crashes again soon is restarted later each time. */
 const RESTART_MS = 100;
 const RESTART_MS_MAX = 5_000;
@@ -56,6 +54,8 @@ export class DataThreads {
   /** HOST:PORT where they listen for other agents. */
   readonly link: string;
   readonly shared: MemoryNumbers;
+  /** What threads that have crashed had counted. */
+  readonly ended = new EndedCounts();
   readonly #setup: FixedSetup;
   readonly #trust: Trust;
   readonly #log: Log;
@@ -91,8 +91,7 @@ export class DataThreads {
   /** Resolves once they listen. Rejects with `address_in_use` or `config_invalid`. */
   static async open(config: AgentConfig, trust: Trust, log: Log): Promise<DataThreads | undefined> {
     const { linkBind, dataLoop, namespace, sampledShare, egress } = config;
-    const isInherited = inheritedProxy(process.env, process.pid) !== undefined;
-    const dataThreads = countThreads(config.dataThreads, availableParallelism(), isInherited);
+    const dataThreads = countThreads(config.dataThreads, thisHost());
     if (dataThreads === 0) return undefined;
     const reserved = await listenAt(linkBind, "--link-bind", reservePort);
     try {
@@ -236,6 +235,7 @@ export class DataThreads {
 
   /** The others continue with its share of new connections until it is replaced. */
   #onEnded(thread: number, error: Error | undefined, livedMs: number): void {
+    this.ended.add(this.#workers.get(thread)?.state);
     this.#workers.delete(thread);
     this.shared.forget(thread);
     this.#reports?.onThreadEnded(thread);
@@ -264,19 +264,6 @@ export class DataThreads {
   async #terminateAll(): Promise<void> {
     await Promise.all([...this.#workers.values()].map((worker) => worker.terminate()));
   }
-}
-
-/** `isInherited`: systemd has opened the proxy's socket. Throws if threads were demanded that cannot share it. */
-export function countThreads(
-  choice: number | "auto",
-  processors: number,
-  isInherited: boolean,
-): number {
-  if (choice === "auto") {
-    return CAN_SHARE_PORTS && processors > FEW_PROCESSORS && !isInherited ? 1 : 0;
-  }
-  if (choice > 0 && isInherited) throw unsharable();
-  return choice;
 }
 
 function trustData({ identity, revocations }: Trust): TrustData {

@@ -1,9 +1,10 @@
-/** The state of an agent's data paths, as one: each thread has breakers, budgets and limits of its own. */
+/** The state of an agent's data paths, as one: each thread has breakers and counters of its own. */
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { RequestsSnapshot, TargetSnapshot } from "../../core/router/requests.ts";
 import type { AdmissionSnapshot } from "../../policies/admission.ts";
 import type { LimitState } from "../../policies/concurrency-limit.ts";
 import type { LimitCount } from "../../policies/limits/rate-limits.ts";
+import type { ThreadState } from "./messages.ts";
 
 const BREAKER_STATES: readonly BreakerState[] = ["closed", "half-open", "open"];
 const LIMIT_STATES: readonly LimitState[] = ["free", "experiment", "limited"];
@@ -26,53 +27,83 @@ export function mergeRequests(snapshots: readonly RequestsSnapshot[]): RequestsS
     inFlight: sumOf(snapshots, ({ inFlight }) => inFlight),
     services: services.map((same) => ({
       ...same[0],
-      retryTokens: sumOf(same, ({ retryTokens }) => retryTokens),
+      // Each includes the floor, which they share.
+      retryTokens: Math.max(...same.map(({ retryTokens }) => retryTokens)),
     })),
     targets: targets.map(mergeTarget),
   };
 }
 
 function mergeTarget(same: Group<TargetSnapshot>): TargetSnapshot {
+  // A thread that has not used the instance has no estimate.
+  const measured = same.filter(({ latencyMs }) => latencyMs > 0);
   return {
     ...same[0],
     breaker: worstBreaker(same.map(({ breaker }) => breaker)),
     inFlight: sumOf(same, ({ inFlight }) => inFlight),
-    latencyMs: sumOf(same, ({ latencyMs }) => latencyMs) / same.length,
+    latencyMs: sumOf(measured, ({ latencyMs }) => latencyMs) / Math.max(1, measured.length),
   };
 }
 
-export function mergeLimits(counts: readonly LimitCount[]): LimitCount[] {
-  return grouped(counts, ({ policy, service }) => `${policy} ${service}`).map((same) => ({
+/** Keeps the counters of threads that have crashed, so that metrics go on counting from there. */
+export class EndedCounts {
+  limits: readonly LimitCount[] = [];
+  admission: readonly AdmissionSnapshot[] = [];
+
+  add(state: Pick<ThreadState, "limits" | "admission"> | undefined): void {
+    if (state === undefined) return;
+    this.limits = mergeLimits([...this.limits, ...state.limits]);
+    const counts = state.admission.map((load) => ({ ...load, state: "free" as const, limit: 0 }));
+    this.admission = mergeAdmission([...this.admission, ...counts]);
+  }
+}
+
+export function mergeLimits(
+  counts: readonly LimitCount[],
+  ended: readonly LimitCount[] = [],
+): LimitCount[] {
+  return grouped(counts, ({ policy, service }) => `${policy} ${service}`, ended).map((same) => ({
     ...same[0],
     refused: sumOf(same, ({ refused }) => refused),
   }));
 }
 
-export function mergeAdmission(snapshots: readonly AdmissionSnapshot[]): AdmissionSnapshot[] {
-  return grouped(snapshots, ({ service, instance }) => `${service}/${instance}`).map((same) => ({
-    ...same[0],
-    state: worst(
-      LIMIT_STATES,
-      same.map(({ state }) => state),
-    ),
-    // A thread without a limit takes any number.
-    limit: same.some(({ limit }) => limit === undefined)
-      ? undefined
-      : sumOf(same, ({ limit = 0 }) => limit),
-    refused: sumOf(same, ({ refused }) => refused),
-    suspicions: sumOf(same, ({ suspicions }) => suspicions),
-  }));
+export function mergeAdmission(
+  snapshots: readonly AdmissionSnapshot[],
+  ended: readonly AdmissionSnapshot[] = [],
+): AdmissionSnapshot[] {
+  return grouped(snapshots, ({ service, instance }) => `${service}/${instance}`, ended).map(
+    (same) => ({
+      ...same[0],
+      state: worst(
+        LIMIT_STATES,
+        same.map(({ state }) => state),
+      ),
+      // A thread without a limit takes any number.
+      limit: same.some(({ limit }) => limit === undefined)
+        ? undefined
+        : sumOf(same, ({ limit = 0 }) => limit),
+      refused: sumOf(same, ({ refused }) => refused),
+      suspicions: sumOf(same, ({ suspicions }) => suspicions),
+    }),
+  );
 }
 
 type Group<Row> = readonly [Row, ...Row[]];
 
-function grouped<Row>(rows: readonly Row[], keyOf: (row: Row) => string): Group<Row>[] {
+/** `additions` join groups, but start none. */
+function grouped<Row>(
+  rows: readonly Row[],
+  keyOf: (row: Row) => string,
+  additions: readonly Row[] = [],
+): Group<Row>[] {
   const groups = new Map<string, [Row, ...Row[]]>();
   for (const row of rows) {
     const known = groups.get(keyOf(row));
     if (known === undefined) groups.set(keyOf(row), [row]);
     else known.push(row);
   }
+  for (const row of additions) groups.get(keyOf(row))?.push(row);
   return [...groups.values()];
 }
 

@@ -1,6 +1,11 @@
 import { expect, it } from "vitest";
 import { BreakerChanges } from "../../../agent/threads/breaker-changes.ts";
-import { mergeAdmission, mergeLimits, mergeRequests } from "../../../agent/threads/merged-state.ts";
+import {
+  EndedCounts,
+  mergeAdmission,
+  mergeLimits,
+  mergeRequests,
+} from "../../../agent/threads/merged-state.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import { instanceView, nodeId } from "../views.ts";
 
@@ -22,10 +27,11 @@ it("the state of several threads is shown as that of one", () => {
       services: [{ service, retryTokens: 4 }],
       targets: [target("one", "closed", 4), target("two", "closed", 1)],
     },
+    { inFlight: 0, services: [], targets: [target("one", "closed", 0)] },
   ]);
   expect(merged).toEqual({
     inFlight: 7,
-    services: [{ service, retryTokens: 7 }],
+    services: [{ service, retryTokens: 4 }],
     targets: [{ ...target("one", "open", 6), latencyMs: 30 }, target("two", "closed", 1)],
   });
   const limit = { policy: "default/few", service, isDryRun: false };
@@ -40,6 +46,18 @@ it("the state of several threads is shown as that of one", () => {
   const free = { ...load, state: "free", limit: undefined } as const;
   expect(mergeAdmission([limited, limited])[0]).toMatchObject({ limit: 10, refused: 2 });
   expect(mergeAdmission([limited, free])[0]).toMatchObject({ limit: undefined, state: "limited" });
+});
+
+it("counters do not fall when a thread crashes", () => {
+  const limit = { policy: "default/few", service, isDryRun: false, refused: 5 };
+  const load = { service, instance: "one", refused: 3, suspicions: 1 };
+  const ended = new EndedCounts();
+  ended.add({ limits: [limit], admission: [{ ...load, state: "free", limit: undefined }] });
+  expect(mergeLimits([limit], ended.limits)).toEqual([{ ...limit, refused: 10 }]);
+  expect(mergeLimits([], ended.limits)).toEqual([]);
+  expect(mergeAdmission([{ ...load, state: "limited", limit: 5 }], ended.admission)).toEqual([
+    { ...load, state: "limited", limit: 5, refused: 6, suspicions: 2 },
+  ]);
 });
 
 it("breakers of several threads cause one event per change", () => {

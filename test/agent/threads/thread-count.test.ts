@@ -1,13 +1,26 @@
 import { expect, it } from "vitest";
-import { countThreads } from "../../../agent/threads/data-threads.ts";
+import { countThreads } from "../../../agent/threads/thread-count.ts";
 
-it.runIf(process.platform === "linux")("by default, larger hosts get a data thread", () => {
-  expect(countThreads("auto", 2, false)).toBe(0);
-  expect(countThreads("auto", 4, false)).toBe(1);
+const MIB = 1024 * 1024;
+const HOST = { processors: 4, memoryBytes: 64_000 * MIB, isInherited: false };
+const onLinux = it.runIf(process.platform === "linux");
+
+onLinux("by default, larger hosts get a data thread for every four processors, up to four", () => {
+  const counts = [2, 3, 7, 8, 12, 16, 192].map((processors) =>
+    countThreads("auto", { ...HOST, processors }),
+  );
+  expect(counts).toEqual([0, 1, 1, 2, 3, 4, 4]);
+});
+
+onLinux("by default, a container with little memory gets fewer", () => {
+  const host = (mib: number) => ({ ...HOST, processors: 64, memoryBytes: mib * MIB });
+  expect([200, 512, 1024].map((mib) => countThreads("auto", host(mib)))).toEqual([1, 2, 4]);
+  expect(countThreads(8, host(200))).toBe(8);
 });
 
 it("by default, none has to share a socket that systemd has opened", () => {
-  expect(countThreads("auto", 4, true)).toBe(0);
-  expect(countThreads(0, 4, true)).toBe(0);
-  expect(() => countThreads(1, 4, true)).toThrow("systemd");
+  const host = { ...HOST, isInherited: true };
+  expect(countThreads("auto", host)).toBe(0);
+  expect(countThreads(0, host)).toBe(0);
+  expect(() => countThreads(1, host)).toThrow("systemd");
 });
