@@ -8,6 +8,9 @@ import { RECORDS_NEWEST_MAX, RECORDS_NOTABLE_MAX } from "./limits.ts";
 import type { DecisionRecord } from "./record.ts";
 import { RecordRows } from "./record-rows.ts";
 
+/** Each data thread sends its records in batches, so they may be added this much too late. More is a step of the clock. */
+const LATE_MS_MAX = 250;
+
 /** A record, with facts about the request that only become known later. */
 export interface Recorded {
   readonly record: DecisionRecord;
@@ -82,10 +85,25 @@ class Ring {
   last(count: number, isMeant: (recorded: Recorded) => boolean): Recorded[] {
     const found: Recorded[] = [];
     const oldest = Math.max(0, this.#count - this.#capacity);
-    for (let at = this.#count - 1; at >= oldest && found.length < count; at -= 1) {
+    for (let at = this.#count - 1; at >= oldest; at -= 1) {
       const recorded = this.#rows.get(at % this.#capacity);
-      if (isMeant(recorded)) found.push(recorded);
+      if (found.length >= count && Math.abs(laterMs(recorded, found.at(-1))) > LATE_MS_MAX) break;
+      if (!isMeant(recorded)) continue;
+      found.splice(found.findLastIndex((other) => !isNewer(recorded, other)) + 1, 0, recorded);
+      found.length = Math.min(found.length, count);
     }
     return found;
   }
+}
+
+/** Whether `earlier`, which was added first, has ended after `other`. Start times are whole milliseconds. */
+function isNewer(earlier: Recorded, other: Recorded): boolean {
+  const ms = laterMs(earlier, other);
+  return ms > 1 && ms <= LATE_MS_MAX;
+}
+
+function laterMs({ record }: Recorded, other: Recorded | undefined): number {
+  if (other === undefined) return Number.POSITIVE_INFINITY;
+  const { startedWallMs, durationMs } = other.record;
+  return record.startedWallMs + record.durationMs - (startedWallMs + durationMs);
 }

@@ -1,6 +1,5 @@
 /** Implements the local API's view of a running agent. */
 import { GrapevineError } from "../../core/errors.ts";
-import type { DecisionRecord } from "../../core/record.ts";
 import { readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { WallMillis } from "../../core/types.ts";
 import type { MemberView } from "../../core/view.ts";
@@ -76,17 +75,9 @@ export function createLocalNode(agent: Agent): LocalNode {
     forwards: () => forwards.list(),
     addForward: (forward) => forwards.add(forward),
     removeForward: (service, listen) => forwards.remove(service, listen),
-    records: (last) => {
-      const newest = records.last(last);
-      // Data threads report in batches, one after the other.
-      return parts.threads === undefined ? newest : newest.sort((a, b) => endOf(b) - endOf(a));
-    },
+    records: (last) => records.last(last),
     record: (id) => records.get(id),
   };
-}
-
-function endOf({ startedWallMs, durationMs }: DecisionRecord): number {
-  return startedWallMs + durationMs;
 }
 
 function status(agent: Agent): NodeStatus {

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { DecisionRecord } from "../../core/record.ts";
 import { type Recorded, Records } from "../../core/records.ts";
+import type { WallMillis } from "../../core/types.ts";
 import { decisionRecord } from "../agent/telemetry/record.ts";
 
 const recorded = (id: string, isNotable = false): Recorded => ({
@@ -22,6 +23,21 @@ describe("Records", () => {
     expect(records.last(9).map(idOf)).toEqual(["g", "f", "e"]);
     expect(records.get("f")).toEqual(decisionRecord({ id: "f" }));
     expect(records.get("a")).toBeUndefined();
+  });
+
+  it("orders records that data threads have sent late by their end, but ignores steps of the clock", () => {
+    const records = new Records();
+    const ends = { before: 9_000, a: 1_000, d: 1_090, b: 1_010, e: 1_100, c: 1_050 };
+    for (const [id, endMs] of Object.entries(ends)) {
+      const record = decisionRecord({
+        id,
+        startedWallMs: 900 as WallMillis,
+        durationMs: endMs - 900,
+      });
+      records.add({ record, from: "", isNotable: false });
+    }
+    expect(records.last(1).map(idOf)).toEqual(["e"]);
+    expect(records.last(9).map(idOf)).toEqual(["e", "d", "c", "b", "a", "before"]);
   });
 
   it("keeps notable records during a burst of others", () => {
