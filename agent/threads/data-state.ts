@@ -1,4 +1,5 @@
 /** What the data paths of this agent are doing, in all of its threads. */
+import { setImmediate } from "node:timers/promises";
 import type { LocalInstance } from "../../core/ends/gate.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { RequestsSnapshot } from "../../core/router/requests.ts";
@@ -61,5 +62,7 @@ export class DataState {
     const timer = setTimeout(timeout.resolve, SETTLED_MS_MAX);
     await Promise.race([this.#threads.ask({ kind: "settle" }), timeout.promise]);
     clearTimeout(timer);
+    // Their records are read after the turn in which they arrive.
+    await setImmediate();
   }
 }
