@@ -4,6 +4,8 @@ import { GrapevineError } from "../errors.ts";
 import { destinationOf, entryOf, type ListenerMode } from "../http/destination.ts";
 import { head } from "../http/head.ts";
 import type { JudgedRequest } from "../http/judged-request.ts";
+import { headField } from "../http/rewrite-head.ts";
+import { grpcTimeoutMs } from "../http2/grpc.ts";
 import type { Draft } from "../record.ts";
 import {
   blankFront,
@@ -50,7 +52,8 @@ export function frontAsked(
   mode: ListenerMode,
   listener: string,
   user: ProxyUser | undefined,
-): Draft<FrontRequest> {
+): FrontRequest {
+  const deadlineLeftMs = head.isGrpc ? grpcTimeoutMs(headField("grpc-timeout")) : undefined;
   const entry = entryOf(mode, conn.serverName);
   if (destination.kind === "mesh") {
     addForwarded(conn.address, request.authority, entry?.scheme ?? "http");
@@ -60,7 +63,7 @@ export function frontAsked(
   front.key = key;
   front.listener = listener;
   front.remote = conn.remote;
-  front.deadlineLeftMs = undefined;
+  front.deadlineLeftMs = deadlineLeftMs;
   front.entry = entry;
   front.user = user;
   return front;

@@ -22,10 +22,9 @@ import { removeFields, section } from "../http/field-lines.ts";
 import { head, REFUSED } from "../http/head.ts";
 import { judgeCarriedTrailers, judgeRequest, judgeTrailers } from "../http/judge.ts";
 import { type JudgedRequest, readJudgedRequest } from "../http/judged-request.ts";
-import { headField } from "../http/rewrite-head.ts";
 import type { Http2Connection } from "../http2/connection.ts";
 import { CODE } from "../http2/frames.ts";
-import { grpcStatusLines, grpcTimeoutMs } from "../http2/grpc.ts";
+import { grpcStatusLines } from "../http2/grpc.ts";
 import { block } from "../http2/hpack.ts";
 import { writeLines, writeStatus } from "../http2/hpack-writer.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
@@ -108,9 +107,7 @@ export class Http2Request implements Caller, StreamHandler {
       this.onFail(destination);
       return;
     }
-    const deadlineLeftMs = this.#isGrpc ? grpcTimeoutMs(headField("grpc-timeout")) : undefined;
     const front = frontAsked(judged, destination, conn, mode, context.name, user);
-    front.deadlineLeftMs = deadlineLeftMs;
     const created = requests.create(front, this.#body, this);
     this.#request = created;
     this.#requestId = created.id;

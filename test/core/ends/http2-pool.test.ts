@@ -335,6 +335,14 @@ it.each([
   expect(mesh.records).toMatchObject([{ status }]);
 });
 
+it("a gRPC call in HTTP/1 ends by its grpc-timeout", () => {
+  const { mesh, ask, instances } = meshOf(100, () => {});
+  const answer = ask("POST /", "", "content-type: application/grpc\r\ngrpc-timeout: 2S\r\n");
+  mesh.world.run(2_100);
+  expect(answer.text).toContain("grapevine-error: deadline_exceeded");
+  expect(instances[0]?.resets).toEqual([1]);
+});
+
 it("a connection on which the instance never sends its settings is replaced", () => {
   let connections = 0;
   const mesh = new Mesh(8, { "default/web": "h2c" }, (socket) => {
