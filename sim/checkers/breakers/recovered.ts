@@ -3,32 +3,58 @@
  *
  * This applies sooner than L-R4 but allows some failures: a breaker that opened at the last moment
  * of a fault still has to find out that its instance has recovered.
+ *
+ * Callers on sockets have two more excuses. Tunnels are not hedged, so they wait until a half-open link
+ * has missed its ping. And a probe that its caller aborts delays the next one.
  */
+import { LINK_DEFAULTS } from "../../../core/link/config.ts";
+import { BREAKER_DEFAULTS } from "../../../policies/breaker.ts";
 import type { CreateChecker } from "../checker.ts";
 import { Demand } from "../demand.ts";
 
 const RECOVERY_MS = 10_000;
 const FAILED_SHARE_MAX = 0.01;
+const SLACK_MS = 1_000;
+const HALF_OPEN_US =
+  (LINK_DEFAULTS.pingIntervalMs + LINK_DEFAULTS.pingTimeoutMs + SLACK_MS) * 1_000;
+const NEXT_PROBE_US = (BREAKER_DEFAULTS.outageProbeMs + SLACK_MS) * 1_000;
 
 export const recovered: CreateChecker = () => {
   const demand = new Demand(RECOVERY_MS);
   let asked = 0;
   const failed: string[] = [];
+  let hasSockets = false;
+  /** Until when, by error: for all nodes, or for one node and service. */
+  const excused = new Map<string, number>();
   return {
     name: "L-B6",
     statement: "ten seconds after the last fault less than one request in a hundred fails",
     countsCases: true,
     on: {
       ...demand.on,
+      request: (event, report) => {
+        hasSockets = event.isOnSockets === true;
+        demand.on.request?.(event, report);
+      },
+      fault: (event, report) => {
+        if (event.fault === "half-open") excused.set("link_reset", event.at + HALF_OPEN_US);
+        demand.on.fault?.(event, report);
+      },
+      record: ({ at, node, service, outcome, attempts }) => {
+        if (outcome !== "canceled" || attempts.at(-1)?.breaker !== "half-open") return;
+        excused.set(`circuit_open ${node} ${service}`, at + NEXT_PROBE_US);
+      },
       outcome: (event, report) => {
         const service = demand.serviceOf(event);
         // Breakers do not matter if the node does not know the service (L-D11) or a member (L-M7)
         // yet.
         const isUnseen = event.error === "unknown_service" || event.error === "no_instance";
         if (service === undefined || isUnseen) return;
+        const { at, node, request, status, error } = event;
+        const until = excused.get(error) ?? excused.get(`${error} ${node} ${service}`) ?? 0;
+        if (hasSockets && at < until) return;
         report.judged();
         asked += 1;
-        const { node, request, status, error } = event;
         if (error === "" && status < 500) return;
         failed.push(`${request} of n${node} to ${service}: ${error || `status ${status}`}`);
       },
