@@ -28,6 +28,7 @@ import { grpcStatusLines } from "../http2/grpc.ts";
 import { block } from "../http2/hpack.ts";
 import { writeLines, writeStatus } from "../http2/hpack-writer.ts";
 import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
+import { UNREAD_BODY_BYTES_MAX } from "../limits.ts";
 import type { Caller } from "../router/caller.ts";
 import type { ProxyUser } from "../router/front.ts";
 import type { Request } from "../router/request.ts";
@@ -43,6 +44,8 @@ const TEXT = SCRATCH + 256 * 1024;
 const SPACE = literal(" ");
 const HOST = literal(" HTTP/1.1\r\nHost: ");
 const GRPC_FAILURE = "content-type: application/grpc\r\n";
+/** Time for a client to read an early response before its stream is reset. */
+const DROPPING_MS = 1_000;
 
 /** Shared by the requests of a connection. */
 export interface Http2Home {
@@ -52,7 +55,7 @@ export interface Http2Home {
   readonly context: ClientContext;
   readonly mode: ListenerMode;
   readonly user: ProxyUser | undefined;
-  /** Requests that were answered early, and whose rest is still being forwarded. */
+  /** Requests that were answered early, and whose rest is still being forwarded or dropped. */
   readonly unfinished: Set<Http2Request>;
 }
 
@@ -75,6 +78,9 @@ export class Http2Request implements Caller, StreamHandler {
   #hasHead = false;
   /** Body bytes that must follow, according to Content-Length; undefined without one. */
   #leftBytes: number | undefined;
+  /** Of a body that nobody reads, and when a sweep first saw it. */
+  #droppedBytes = 0;
+  #droppingSince: number | undefined;
   readonly #unsent: Waiting = { chunks: new ByteQueue(), end: undefined };
   readonly #unanswered: Waiting = { chunks: new ByteQueue(), end: undefined };
 
@@ -122,13 +128,15 @@ export class Http2Request implements Caller, StreamHandler {
       return;
     }
     this.#unsent.end = memory.slice(SCRATCH, head.end);
-    this.#sendOn();
+    this.onRoom();
   }
 
   onData(at: number, end: number, isLast: boolean): void {
     const { connection } = this.#home;
     if (this.#request === undefined) {
       connection.take(this.#stream, end - at);
+      this.#droppedBytes += end - at;
+      if (this.#stream.hasSentEnd) this.#over();
       return;
     }
     if (this.#leftBytes !== undefined) this.#leftBytes -= end - at;
@@ -342,9 +350,29 @@ export class Http2Request implements Caller, StreamHandler {
       unfinished.add(this);
       return;
     }
-    unfinished.delete(this);
     this.#request?.release();
     this.#request = undefined;
+    // Some clients, such as curl 7.88, lose a response that arrives together with a reset.
+    const isWorthWaiting = !this.#isGrpc && this.#droppedBytes <= UNREAD_BODY_BYTES_MAX;
+    if (this.#stream.hasGotEnd || !isWorthWaiting) {
+      this.#leave();
+      return;
+    }
+    unfinished.add(this);
+    const { chunks } = this.#unsent;
+    this.#home.connection.take(this.#stream, chunks.length);
+    chunks.clear();
+  }
+
+  /** Ends a request that was answered, and whose client neither ends nor resets it. */
+  onSweep(now: number): void {
+    if (this.#request !== undefined) return;
+    this.#droppingSince ??= now;
+    if (now - this.#droppingSince >= DROPPING_MS) this.#leave();
+  }
+
+  #leave(): void {
+    this.#home.unfinished.delete(this);
     if (!this.#stream.hasGotEnd) this.#home.connection.reset(this.#stream, CODE.none);
   }
 

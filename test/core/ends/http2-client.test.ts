@@ -1,6 +1,6 @@
 /** Clients that speak HTTP/2, frame by frame. */
-import { expect, it } from "vitest";
-import { FRAME, SETTING } from "../../../core/http2/frames.ts";
+import { describe, expect, it } from "vitest";
+import { CODE, FRAME, SETTING } from "../../../core/http2/frames.ts";
 import {
   ACK,
   END_HEADERS,
@@ -71,6 +71,50 @@ it("a connection in use is not idle, and one that is idle says goodbye", () => {
   const goodbyes = frames.filter(({ type }) => type === FRAME.goAway);
   expect(goodbyes.map(({ payload }) => payload.readUInt32BE(0))).toEqual([2 ** 31 - 1, 399]);
   expect(hasEnd()).toBe(true);
+});
+
+describe("a request that is rejected before its end", () => {
+  function rejected() {
+    const client = connect((instance) => {
+      instance.onData = () =>
+        instance.write("HTTP/1.1 413 No\r\nConnection: close\r\nContent-Length: 2\r\n\r\nno");
+    });
+    const { mesh, peer, bodies, frames } = client;
+    peer.send(FRAME.headers, END_HEADERS, 1, headTo("web.mesh"));
+    mesh.world.run(100);
+    const resets = () =>
+      frames
+        .filter(({ type }) => type === FRAME.reset)
+        .map(({ payload }) => payload.readUInt32BE(0));
+    const send = (count: number) => {
+      for (let frame = 0; frame < count; frame += 1) {
+        peer.send(FRAME.data, 0, 1, Buffer.alloc(16_000));
+        mesh.world.run(1);
+      }
+    };
+    expect([bodies.get(1), resets()]).toEqual(["no.", []]);
+    return { ...client, resets, send };
+  }
+
+  it("may be finished, and leaves nothing open", () => {
+    const { peer, resets, send, wait, hasEnd } = rejected();
+    send(10);
+    peer.send(FRAME.data, END_STREAM, 1);
+    wait(IDLE_MS / 1_000 + 5);
+    expect([resets(), hasEnd()]).toEqual([[], true]);
+  });
+
+  it("is reset without an error if much more follows", () => {
+    const { resets, send } = rejected();
+    send(20);
+    expect(resets()).toEqual([CODE.none]);
+  });
+
+  it("is reset without an error if nothing follows", () => {
+    const { resets, wait } = rejected();
+    wait(3);
+    expect(resets()).toEqual([CODE.none]);
+  });
 });
 
 it("a client that leaves after an early response leaves nothing open", () => {
