@@ -19,6 +19,10 @@ export class ChunkWriter {
     this.#body.begin(BODY_TUNNEL, 0);
   }
 
+  get waitingBytes(): number {
+    return this.#waiting.length;
+  }
+
   /** Always accepts the chunk. Returns false if the caller should wait for `flush`. */
   write(chunk: Uint8Array): boolean {
     this.#waiting.adopt(chunk);

@@ -17,6 +17,7 @@ import { judgeResponse } from "../http/judge.ts";
 import { SWITCHING_PROTOCOLS } from "../http/message.ts";
 import type { Conn, ConnHandler, SocketError } from "../sockets.ts";
 import { FLAG_TUNNEL, FLAG_UNREAD, FLAG_UNSIZED, INFORM, REPLY } from "../stream/frames.ts";
+import { ReadAhead } from "./read-ahead.ts";
 import type { ServedRequest, Server } from "./served-request.ts";
 
 /** The pool that the connection belongs to. */
@@ -32,6 +33,7 @@ export interface ConnectionPool {
 
 /** The status of a TCP connection that is open. */
 const CONNECTED = 200;
+const CLIENT_ERROR = 400;
 
 export class InstanceConnection implements ConnHandler, Server {
   conn!: Conn;
@@ -76,6 +78,19 @@ export class InstanceConnection implements ConnHandler, Server {
   onWhole(): void {
     const { served } = this;
     if (this.#isAnswered && served !== undefined) this.#complete(served, false);
+  }
+
+  onRoom(): void {
+    const { served } = this;
+    served?.rejection?.flush();
+    if (served?.rejection !== undefined && this.conn.isClosed) this.#endRejected(served);
+    else if (served?.rejection?.isFull !== true) this.conn.resume();
+  }
+
+  /** The whole response was read ahead. The request ends once all of it was passed on. */
+  #endRejected(served: ServedRequest): void {
+    this.#leave(false);
+    if (served.stream.hasSentEnd) this.#endAnswered(served);
   }
 
   /** The server has ended its direction long ago, and the caller is silent. */
@@ -136,6 +151,9 @@ export class InstanceConnection implements ConnHandler, Server {
     } else if (this.hasHead && this.#body.kind === BODY_TUNNEL) {
       // The other direction stays open until its own end, as in TCP.
       served.stream.sendEnd();
+    } else if (served.rejection !== undefined && this.#body.kind === BODY_UNTIL_CLOSE) {
+      served.rejection.end();
+      this.#endRejected(served);
     } else if (this.hasHead && this.#body.kind === BODY_UNTIL_CLOSE) {
       served.stream.sendEnd();
       this.#complete(served, true);
@@ -199,6 +217,8 @@ export class InstanceConnection implements ConnHandler, Server {
     if (rest === REFUSED) return REFUSED;
     const isUnsized = kind === BODY_UNTIL_CLOSE || (isChunked && kind !== BODY_NONE);
     const isUnread = !served.isWhole && !this.#isKeptAlive;
+    // More input could make the server's kernel reset the connection, and discard the response (RFC 9112 §9.5).
+    if (isUnread && status >= CLIENT_ERROR) served.rejection = new ReadAhead(stream);
     const word = REPLY | flags | (isUnsized ? FLAG_UNSIZED : 0) | (isUnread ? FLAG_UNREAD : 0);
     stream.sendHead(word, headEnd, this.#body);
     if (this.#body.isDone) this.#complete(served, rest < end);
@@ -213,7 +233,13 @@ export class InstanceConnection implements ConnHandler, Server {
   }
 
   #readBody(served: ServedRequest, at: number, end: number): number {
-    const { stream } = served;
+    const { stream, rejection } = served;
+    if (rejection !== undefined) {
+      const next = rejection.read(this.#body, at, end);
+      if (rejection.isFull) this.conn.pause();
+      if (next !== REFUSED && this.#body.isDone) this.#endRejected(served);
+      return next;
+    }
     const next = stream.sendBody(this.#body, at, end);
     if (stream.isWaiting) this.conn.pause();
     if (next !== REFUSED && this.#body.isDone) this.#complete(served, next < end);

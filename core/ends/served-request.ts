@@ -24,6 +24,7 @@ import { DATA, FLAG_END, FLAG_TUNNEL, FLAG_UNSIZED, KIND_MASK, RESET } from "../
 import { DEAF, type Stream, type StreamEnd } from "../stream/stream.ts";
 import { HANDSHAKE_RECORD } from "../tls/client-hello.ts";
 import { BodyWriter } from "./body-writer.ts";
+import type { ReadAhead } from "./read-ahead.ts";
 import type { Visit } from "./visit.ts";
 
 /** The connection that currently has the request. */
@@ -33,6 +34,8 @@ export interface Server {
   abandon(): void;
   /** The caller has sent the whole request. */
   onWhole(): void;
+  /** More of the response can be sent. */
+  onRoom(): void;
 }
 
 const PLAIN_TEXT =
@@ -59,6 +62,8 @@ export class ServedRequest implements StreamEnd {
   isTlsOnly = false;
   /** Its caller decides how long to wait for the response. */
   isPatient = false;
+  /** Set once the instance has answered with an error and will close the connection. The rest of the body is dropped. */
+  rejection: ReadAhead | undefined;
   server: Server | undefined;
   /** When bytes were last transferred. */
   movedAt = 0;
@@ -165,6 +170,11 @@ export class ServedRequest implements StreamEnd {
       }
       this.isTlsOnly = false;
     }
+    if (this.rejection !== undefined) {
+      // Some clients read only once they have sent everything.
+      stream.take(end - at, true);
+      return;
+    }
     this.movedAt = this.#clock.now();
     this.writes += 1;
     if (!this.#body.write(server.conn, word, at, end)) {
@@ -178,7 +188,7 @@ export class ServedRequest implements StreamEnd {
   }
 
   onRoom(): void {
-    this.server?.conn.resume();
+    this.server?.onRoom();
   }
 
   onLost(_stream: Stream, error: GrapevineError): void {
@@ -215,6 +225,8 @@ export class ServedRequest implements StreamEnd {
     if (this.#isOver) return;
     this.#isOver = true;
     this.server = undefined;
+    this.rejection?.release();
+    this.rejection = undefined;
     this.sent.clear();
     this.#visit.end(error);
   }
