@@ -58,7 +58,10 @@ export function destinationOf(request: Dialled, mode: ListenerMode): Destination
       message: "the request names no host; send a Host like web.mesh, or an absolute URL",
     };
   }
-  return known.get(source) ?? learn(source);
+  const found = known.get(source);
+  // The port of a forward may change with the instances of its service.
+  const isCurrent = found !== undefined && (mode.kind === "proxy" || found.port === mode.port);
+  return isCurrent ? found : learn(source);
 }
 
 function learn(source: FixedMode | Authority): Destination | HttpFault {

@@ -34,6 +34,16 @@ describe("the host dialled by a client", () => {
     expect(destinationOf(request, mode)).toMatchObject({ kind: "mesh", service: "default/db" });
   });
 
+  it("goes to the port that such a listener chooses at the time", () => {
+    const request = parseRequest("GET / HTTP/1.0\r\n\r\n");
+    if ("code" in request) throw new Error(request.message);
+    const mode = { kind: "service" as const, service: "default/db" as ServiceKey, port: 80 };
+    expect(destinationOf(request, mode)).toMatchObject({ port: 80 });
+    // A forward without a port takes one of its service, which may be registered later.
+    mode.port = 8080;
+    expect(destinationOf(request, mode)).toMatchObject({ port: 8080 });
+  });
+
   it.each(["a:b", "a:0", "a:65536", "a:1:2", "[::1", "[::1]x", "[g]:1", ":80", ".", "a b", "a/b"])(
     "is refused if it is %j",
     (text) => {
