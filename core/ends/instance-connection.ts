@@ -82,9 +82,15 @@ export class InstanceConnection implements ConnHandler, Server {
 
   onRoom(): void {
     const { served } = this;
-    served?.rejection?.flush();
-    if (served?.rejection !== undefined && this.conn.isClosed) this.#endRejected(served);
-    else if (served?.rejection?.isFull !== true) this.conn.resume();
+    if (served?.rejection === undefined) {
+      this.conn.resume();
+      return;
+    }
+    const { rejection } = served;
+    served.movedAt = this.#pool.now();
+    rejection.flush();
+    if (this.conn.isClosed) this.#endRejected(served);
+    else if (!rejection.isFull) this.conn.resume();
   }
 
   /** The whole response was read ahead. The request ends once all of it was passed on. */

@@ -41,6 +41,11 @@ export const POOL_DEFAULTS: PoolLimits = {
 const SURE_MS = 1_000;
 /** Closes a tunnel whose server has half-closed it and whose client is silent. */
 const HALF_OPEN_IDLE_MS = 60_000;
+/**
+ * A server that is silent this long in the middle of rejecting an upload may be waiting for the rest, which is dropped.
+ * Its connection is then half-closed. Doing so at once would make some servers, such as Node's, abort the response.
+ */
+const REJECTION_IDLE_MS = 5_000;
 
 export interface PoolOptions<Target> {
   readonly clock: Clock;
@@ -125,6 +130,8 @@ export class InstancePool<Target> implements ConnectionPool {
       if (now - connection.idleSince > this.#reuseMs(connection)) connection.abandon();
     } else if (served.stream.hasSentEnd) {
       if (now - served.movedAt > HALF_OPEN_IDLE_MS) connection.expire();
+    } else if (served.rejection?.isEmpty === true) {
+      if (now - served.movedAt > REJECTION_IDLE_MS) connection.conn.end();
     } else if (
       !connection.hasHead &&
       !served.isPatient &&

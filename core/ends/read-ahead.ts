@@ -21,9 +21,14 @@ export class ReadAhead {
     this.#writer = new ChunkWriter(stream);
   }
 
+  /** Everything that was read has been passed on. */
+  get isEmpty(): boolean {
+    return this.#countedBytes === 0;
+  }
+
   /** The connection must wait until `flush` has made room. */
   get isFull(): boolean {
-    return this.#countedBytes > 0 && aheadBytes >= READ_AHEAD_BYTES_MAX;
+    return !this.isEmpty && aheadBytes >= READ_AHEAD_BYTES_MAX;
   }
 
   /** Like `Stream.sendBody`, but takes all it can. Returns the offset up to which it has read, or REFUSED. */

@@ -73,3 +73,25 @@ it("reading ahead has a limit, which is free again once the client has left", ()
   };
   expect([isReadToEnd(10 * MIB), isReadToEnd(6 * MIB)]).toEqual([false, true]);
 });
+
+it("an instance that waits for the rest of the upload is told that none follows", () => {
+  const { mesh, seen } = upload((instance) => {
+    instance.write(`${REJECTED}Transfer-Encoding: chunked\r\n\r\n2\r\nno\r\n`);
+    instance.onEnd = () => instance.write("0\r\n\r\n");
+  });
+  mesh.world.run(10_000);
+  expect(seen.text).toMatch(/o\r\n0\r\n\r\n$/);
+  expect([mesh.streams, mesh.active]).toEqual([0, 0]);
+});
+
+it("an instance that waits for a slow client is not told so, because it might abort its response", () => {
+  const { mesh, client, seen } = upload((instance) => {
+    instance.write(`${REJECTED}Content-Length: ${10 * MIB}\r\n\r\n`);
+    instance.write(Buffer.alloc(10 * MIB));
+    instance.onEnd = () => instance.reset();
+  }, false);
+  mesh.world.run(10_000);
+  client.resume();
+  mesh.world.run(1_000);
+  expect(seen.text.length).toBeGreaterThan(10 * MIB);
+});
