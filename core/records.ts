@@ -8,7 +8,10 @@ import { RECORDS_NEWEST_MAX, RECORDS_NOTABLE_MAX } from "./limits.ts";
 import type { DecisionRecord } from "./record.ts";
 import { RecordRows } from "./record-rows.ts";
 
-/** Each data thread sends its records in batches, so they may be added this much too late. More is a step of the clock. */
+/**
+ * Data threads send their records in batches, so records may be out of order by this much. A larger difference means
+ * that the wall clock was adjusted.
+ */
 const LATE_MS_MAX = 250;
 
 /** A record, with facts about the request that only become known later. */

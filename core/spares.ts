@@ -2,12 +2,12 @@
 const SPARES_MAX = 512;
 
 /**
- * Objects of finished requests, kept for the next ones. Giving one back is optional, and only right where
+ * Objects of finished requests, kept for the next ones. Giving one back is optional, and only safe if
  * nothing refers to it any more: unusual requests leave theirs to the garbage collector.
  */
 export class Spares<Item extends object> {
   readonly #items: (Item | undefined)[] = [];
-  /** An array that is emptied gives up its memory, so its length never shrinks. */
+  /** Tracked separately, because an array releases its memory when its length drops to zero. */
   #count = 0;
 
   /** The one that was given back last, which is most likely still in the processor's cache. */

@@ -13,7 +13,7 @@
  * on the safe side by one bucket: retries are counted over at least the window, requests over at
  * most the window. Refusals by an agent that is draining, or is not the owner, are redirections
  * that cost the service nothing. Their retries are not charged to the budget, so that a leaving
- * agent loses no request. The threads of an agent earn their shares separately, and have one floor.
+ * agent loses no request. The threads of an agent earn their shares separately, but have a common floor.
  *
  * Another instance is tried immediately. A retry at the same instance, or after an overload, waits
  * for an exponential delay, half of it random, so that callers do not retry in lockstep.

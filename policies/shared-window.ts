@@ -6,7 +6,7 @@ export class SharedWindow {
   readonly #shared: SharedNumbers;
   readonly #name: string;
   readonly #seconds: number;
-  /** The second from which all events have left the window. */
+  /** The second by which all events will have left the window. */
   readonly #emptyFrom: SharedNumber;
   #sum = 0;
   #readIn = Number.NEGATIVE_INFINITY;
@@ -25,7 +25,7 @@ export class SharedWindow {
     this.#sum += 1;
   }
 
-  /** Takes no lock, and may lack what other threads have added in this second. */
+  /** Reads shared memory once per second, so it may miss what other threads have added since. */
   sum(now: Millis): number {
     if (secondOf(now) !== this.#readIn) this.refresh(now);
     return this.#sum;

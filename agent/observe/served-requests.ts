@@ -35,7 +35,7 @@ export class ServedRequests {
   /** Traced requests so far; each has the row of its number, until another one takes it. */
   #count = 0;
 
-  /** `onServed` hears of all requests, traced or not. */
+  /** `onServed` is called for all requests, traced or not. */
   constructor(onServed: (instance: LocalInstance, ms: number) => void) {
     this.#onServed = onServed;
   }

@@ -6,7 +6,7 @@ import { CAN_SHARE_PORTS } from "./reserved-port.ts";
 /** Up to this many, the main thread serves requests by default: applications need the other processors. */
 const FEW_PROCESSORS = 2;
 const PROCESSORS_PER_THREAD = 4;
-/** A container often has a limit on memory, and sees all processors of its host. */
+/** A container often has a memory limit but sees all processors of its host. */
 const MEMORY_PER_THREAD_BYTES = 256 * 1024 * 1024;
 /** Each costs memory and a link to every peer that it calls, and the main thread handles the records of all. */
 const AUTO_THREADS_MAX = 4;
@@ -27,7 +27,7 @@ export function thisHost(): Host {
   };
 }
 
-/** Throws if threads were demanded that cannot share the socket of systemd. */
+/** Throws if threads are requested although systemd has opened the proxy's socket, which they cannot share. */
 export function countThreads(choice: number | "auto", host: Host): number {
   const { processors, memoryBytes, isInherited } = host;
   if (choice !== "auto") {

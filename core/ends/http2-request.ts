@@ -78,8 +78,9 @@ export class Http2Request implements Caller, StreamHandler {
   #hasHead = false;
   /** Body bytes that must follow, according to Content-Length; undefined without one. */
   #leftBytes: number | undefined;
-  /** Of a body that nobody reads, and when a sweep first saw it. */
+  /** Body bytes that were discarded because nobody reads them. */
   #droppedBytes = 0;
+  /** When a sweep first found the request answered and its body unread. */
   #droppingSince: number | undefined;
   readonly #unsent: Waiting = { chunks: new ByteQueue(), end: undefined };
   readonly #unanswered: Waiting = { chunks: new ByteQueue(), end: undefined };

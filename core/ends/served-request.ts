@@ -101,7 +101,7 @@ export class ServedRequest implements StreamEnd {
     return served;
   }
 
-  /** Its connection has forgotten it after `finish`. If its stream is over, too, another request may use it. */
+  /** Call after `finish`, once its connection has forgotten it. It is reused if its stream is closed, too. */
   release(): void {
     if (!this.stream.isClosed || this.isTunnel || this.asksUpgrade) return;
     this.stream.end = DEAF;

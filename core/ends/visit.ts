@@ -9,13 +9,13 @@ import type { TraceId } from "../trace.ts";
 import type { Millis, NodeId, ServiceKey } from "../types.ts";
 import { ARRIVED_CONNECTION } from "./arrived-head.ts";
 
-/** What the end that serves an attempt reports of it. */
+/** Receives the progress of an attempt from the end that serves it. */
 export interface Visit {
   /** Set where a policy limits the bytes of the service. */
   readonly pacer?: Pacer | undefined;
-  /** The response head has arrived. Returns the flags that its frame gets on top. */
+  /** The response head has arrived. Returns additional flags for its frame. */
   answered(status: number): number;
-  /** With the error if the attempt failed or was given up. Nothing may be called afterwards. */
+  /** `error`: why the attempt failed or was given up. No method may be called afterwards. */
   end(error?: GrapevineError): void;
 }
 
@@ -43,7 +43,7 @@ export class VisitRow<Instance> implements Visit, Arrival, ServedAttempt {
   startedAt = 0 as Millis;
   /** Undefined unless the attempt is in flight. */
   load: Load | undefined;
-  /** Policies have admitted it, and are told how it goes on. */
+  /** Policies have admitted it, and are told its outcome. */
   isJudged = false;
   pacer: Pacer | undefined;
   status = 0;

@@ -24,7 +24,7 @@ export interface RequestHead {
   readonly expectContinue: boolean;
 }
 
-/** A head to be filled in, again and again. */
+/** Returns a head whose fields are overwritten for each use. */
 export function blankHead(): Draft<RequestHead> {
   return {
     kind: "http",

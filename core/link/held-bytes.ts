@@ -55,7 +55,7 @@ export class HeldBytes {
     return this.#options.isVital?.(call) === true ? undefined : this.#overloaded(peer);
   }
 
-  /** Returns why work that is not small, and begins with so many bytes, is refused, if it is. */
+  /** Returns why a large call or request is refused, if it is. `bytes`: the length of its first frame. */
   refusal(peer: NodeId, bytes: number): GrapevineError | undefined {
     return this.#room(peer, REFUSE_LARGE_FROM) >= bytes ? undefined : this.#overloaded(peer);
   }

@@ -31,7 +31,10 @@ export interface CarrierHost {
 }
 
 const LARGE_RUN_BYTES = 16 * 1024;
-/** Uploads whose readers keep up never stop. All streams of a link then have a quarter of the peer's limit. */
+/**
+ * Above zero, so that uploads whose readers keep up never stop. At this size, the windows of a full link add up to a
+ * quarter of the peer's limit.
+ */
 const WINDOW_BYTES_MIN = 4 * 1024;
 /** Bodies wait while the link has more unsent bytes than this. */
 const FULL_BYTES = 64 * 1024;

@@ -51,7 +51,7 @@ export class AppliedRoutes {
     this.#options = options;
   }
 
-  /** For a request to which no route has been applied yet. */
+  /** Starts over with a request to which no route has been applied yet. */
   open(destination: Destination): void {
     this.#destination = destination;
     this.#forwarding = undefined;

@@ -38,7 +38,7 @@ export class Attempt {
     this.#policies = policies;
   }
 
-  /** Of a new attempt, or one that was cleared. */
+  /** The object must be new or cleared. */
   start(target: Target | undefined, row: Draft<AttemptRecord>, now: Millis): void {
     this.target = target;
     this.row = row;

@@ -46,7 +46,7 @@ const PEER_ERRORS: ReadonlySet<string> = new Set<RequestErrorCode>([
 
 const NONE: readonly never[] = [];
 
-/** Asked anew for each search. */
+/** Overwritten for each search. */
 const question: Draft<CandidateQuestion> = {
   key: undefined,
   named: undefined,

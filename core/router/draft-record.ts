@@ -1,6 +1,6 @@
 /**
  * Drafts the decision record of a new request, and the rows of its attempts. Fields that are not known yet are
- * null or empty. Records that their reader gives back are drafted again.
+ * null or empty. Released records are reused.
  */
 
 import { RECORDED_TEXT_CHARS_MAX } from "../limits.ts";
@@ -16,7 +16,7 @@ const spareRecords = new Spares<Draft<DecisionRecord>>();
 /** Lists of one attempt. */
 const spareAttempts = new Spares<Draft<AttemptRecord>[]>();
 
-/** For the last reader of a record that `isOrdinary`, if nothing refers to it or to its attempts any more. */
+/** Allows the record to be reused. It must satisfy `isOrdinary`, and nothing may refer to it or its attempt any more. */
 export function releaseRecord(record: DecisionRecord): void {
   spareAttempts.give(record.attempts as AttemptRecord[]);
   spareRecords.give(record);
@@ -43,7 +43,7 @@ export function draftRecord(
   record.port = destination.port;
   record.named = (destination.kind === "mesh" && (destination.instance ?? "")) || null;
   record.key = request.key === undefined ? null : bounded(request.key);
-  // What else an ordinary request leaves behind.
+  // The other fields that an ordinary request may have set. The rest still have their initial values.
   record.caller = record.traceparent = record.route = record.settings = record.headMs = null;
   record.preference = record.candidates = record.attempts = NONE;
   record.viewVersion = record.ringVersion = record.retryTokens = record.durationMs = 0;

@@ -65,7 +65,7 @@ export interface FrontRequest {
 
 export const NOWHERE: Destination = { kind: "outside", host: "", port: 0 };
 
-/** A request to be filled in, again and again. */
+/** A request whose fields are overwritten for each use. */
 export type FrontRow = Draft<Omit<FrontRequest, "head">> & { readonly head: Draft<RequestHead> };
 
 export function blankFront(): FrontRow {

@@ -26,7 +26,7 @@ export class Outgoing {
   #stream: Stream | undefined;
   #isStarved = false;
 
-  /** For a tunnel; `begin` makes it a request. */
+  /** Starts over as a tunnel; `begin` turns it into a request. */
   open(body: BodyReader): void {
     this.#body = body;
     this.#kept.clear();

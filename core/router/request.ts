@@ -114,7 +114,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     this.#firstAttempt = new Attempt(options.policies);
   }
 
-  /** Of a new object, or one that was released. `body` reads what the caller sends behind its head. */
+  /** The object must be new or released. `body` reads what the caller sends after its head. */
   open(id: string, front: FrontRequest, body: BodyReader, caller: Caller): void {
     const now = this.#now();
     const { deadlineLeftMs } = front;

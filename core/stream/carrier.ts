@@ -220,7 +220,7 @@ export abstract class Carrier implements PageHolder {
   abstract readonly isFull: boolean;
   /** Schedules `flush`, and then `beginTurn`, for the end of this turn. */
   protected abstract flushSoon(): void;
-  /** The run lies in the arena, and only during the call. */
+  /** The run is in the arena, and only valid during the call. */
   protected abstract sendRun(at: number, end: number): void;
   protected abstract accept(stream: Stream, word: number, at: number, end: number): void;
   /** Throws the error once this turn's frames have been handled. */

@@ -51,7 +51,7 @@ export class Stream {
   #credit = FIRST_WINDOW_BYTES;
   /** The window granted to the peer. */
   #window = FIRST_WINDOW_BYTES;
-  /** The widest that it has been. The peer may have used it before it learned of a narrower one. */
+  /** The widest window so far. The peer may have filled it before it learned of a narrower one. */
   #widest = FIRST_WINDOW_BYTES;
   /** Body bytes received for which no credit was returned yet. */
   #owed = 0;
