@@ -1,4 +1,5 @@
 /** A simulated caller's HTTP/1.1 connection to its agent. */
+import { LIMITED_SERVICE } from "../node/limited.ts";
 import type { Applications } from "./applications.ts";
 import { ABORTED, type Call } from "./call.ts";
 import { Http1Parser, http1Writer } from "./http1.ts";
@@ -44,6 +45,9 @@ export class Http1Connection {
   }
 
   get isReusable(): boolean {
+    // With much pipelined input, the agent stops reading, and learns only after a minute that a caller has
+    // given up. The request would count against the limit of its instance for that long (S-P3).
+    if (this.#calls.some(({ question }) => question.service === LIMITED_SERVICE)) return false;
     return !this.#isLast && !this.#isSending && this.#apps.nowMs - this.#usedAtMs < REUSE_MS;
   }
 

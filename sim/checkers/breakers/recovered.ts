@@ -4,8 +4,8 @@
  * This applies sooner than L-R4 but allows some failures: a breaker that opened at the last moment
  * of a fault still has to find out that its instance has recovered.
  *
- * Callers on sockets have two more excuses. Tunnels are not hedged, so they wait until a half-open link
- * has missed its ping. And a probe that its caller aborts delays the next one.
+ * Callers on sockets have two more excuses. Tunnels are not hedged, so they wait until a link that a
+ * fault has left silent misses its ping. And a probe that its caller aborts delays the next one.
  */
 import { LINK_DEFAULTS } from "../../../core/link/config.ts";
 import { BREAKER_DEFAULTS } from "../../../policies/breaker.ts";
@@ -15,8 +15,7 @@ import { Demand } from "../demand.ts";
 const RECOVERY_MS = 10_000;
 const FAILED_SHARE_MAX = 0.01;
 const SLACK_MS = 1_000;
-const HALF_OPEN_US =
-  (LINK_DEFAULTS.pingIntervalMs + LINK_DEFAULTS.pingTimeoutMs + SLACK_MS) * 1_000;
+const SILENT_US = (LINK_DEFAULTS.pingIntervalMs + LINK_DEFAULTS.pingTimeoutMs + SLACK_MS) * 1_000;
 const NEXT_PROBE_US = (BREAKER_DEFAULTS.outageProbeMs + SLACK_MS) * 1_000;
 
 export const recovered: CreateChecker = () => {
@@ -37,7 +36,7 @@ export const recovered: CreateChecker = () => {
         demand.on.request?.(event, report);
       },
       fault: (event, report) => {
-        if (event.fault === "half-open") excused.set("link_reset", event.at + HALF_OPEN_US);
+        if (event.right !== undefined) excused.set("link_reset", event.at + SILENT_US);
         demand.on.fault?.(event, report);
       },
       record: ({ at, node, service, outcome, attempts }) => {

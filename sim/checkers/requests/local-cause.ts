@@ -9,7 +9,7 @@ import { Excuses } from "../excuses.ts";
 
 /** Errors that neither the router nor a policy decides on. */
 const BROKEN =
-  /^(timeout|connection (closed|reset)|upstream_\w+|deadline_exceeded|bad_request|internal)$/;
+  /^(timeout|connection (closed|reset)|upstream_\w+|deadline_exceeded|canceled|bad_request|internal)$/;
 /** Until a link that a fault has left silent is replaced. */
 const AFTERMATH_US = 30_000_000;
 
