@@ -28,7 +28,9 @@ export const localCause: CreateChecker = () => {
     const { at, node, targets = [], error = "" } = asked;
     const since = at - AFTERMATH_US;
     const isUndisturbed = (each: number) =>
-      excuses.isHealthy(each, since) && excuses.areConnected(node, each, since);
+      excuses.isUpSince(each, at) &&
+      !excuses.isStruck(each, since) &&
+      excuses.areConnected(node, each, since);
     open.delete(request);
     if (![node, ...targets].every(isUndisturbed)) return;
     report.judged();
