@@ -116,6 +116,8 @@ export class BreakerGroup {
   hasHealthySibling(of: InstanceBreaker, since: number, now: Millis): boolean {
     for (const each of this.#members) {
       if (each === of || !each.isInUse || each.succeededAt < since) continue;
+      // It may have been readmitted without a probe, and its former successes prove nothing.
+      if (each.succeededAt <= each.ejectedAt) continue;
       if (each.recent.share(INSTANCE_DOUBT, now) < this.config.healthyShareMax) return true;
     }
     return false;
