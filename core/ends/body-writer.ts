@@ -14,12 +14,15 @@ const LAST_CHUNK = literal("0\r\n");
 
 export class BodyWriter {
   kind = BODY_NONE;
-  /** Bytes left of a sized body. */
+  /** Bytes left of a body whose length is known. */
   #left = 0;
+  #isSized = false;
 
-  begin(kind: number, length: number): void {
+  /** `isSized`: the body must have `length` bytes, whatever its framing. */
+  begin(kind: number, length: number, isSized = kind === BODY_SIZED): void {
     this.kind = kind;
     this.#left = length;
+    this.#isSized = isSized;
   }
 
   /**
@@ -28,16 +31,9 @@ export class BodyWriter {
    */
   append(word: number, at: number, end: number, to: number): number {
     const hasTrailers = (word & FLAG_TRAILERS) !== 0;
-    switch (this.kind) {
-      case BODY_CHUNKED:
-        return appendChunk(word, at, end, to);
-      case BODY_SIZED:
-        if (!this.#fits(word, hasTrailers ? 0 : end - at)) return REFUSED;
-        break;
-      case BODY_NONE:
-        return to;
-    }
-    if (hasTrailers) return to;
+    if (this.#isSized && !this.#fits(word, hasTrailers ? 0 : end - at)) return REFUSED;
+    if (this.kind === BODY_CHUNKED) return appendChunk(word, at, end, to);
+    if (this.kind === BODY_NONE || hasTrailers) return to;
     copyBytes(at, to, end - at);
     return to + end - at;
   }
@@ -52,7 +48,7 @@ export class BodyWriter {
     }
     // The other kinds add nothing, so the payload needs no copy.
     const hasTrailers = (word & FLAG_TRAILERS) !== 0;
-    if (this.kind === BODY_SIZED && !this.#fits(word, hasTrailers ? 0 : end - at)) return false;
+    if (this.#isSized && !this.#fits(word, hasTrailers ? 0 : end - at)) return false;
     if (this.kind !== BODY_NONE && !hasTrailers) conn.write(at, end - at);
     return true;
   }

@@ -15,8 +15,9 @@ import { ByteQueue } from "../bytes/byte-queue.ts";
 import { type Executed, GrapevineError, type RequestErrorCode } from "../errors.ts";
 import { InformationalRate, TOO_MANY_INFORMATIONAL } from "../http/answer-framing.ts";
 import { removeFields, section } from "../http/field-lines.ts";
-import { head, REFUSED } from "../http/head.ts";
+import { decimal, head, REFUSED } from "../http/head.ts";
 import { judgeCarriedTrailers, judgeResponse, judgeTrailers } from "../http/judge.ts";
+import { SWITCHING_PROTOCOLS } from "../http/message.ts";
 import type { Http2Connection } from "../http2/connection.ts";
 import { CODE } from "../http2/frames.ts";
 import { block } from "../http2/hpack.ts";
@@ -41,6 +42,7 @@ import type { Visit } from "./visit.ts";
 
 const TEXT = SCRATCH + 256 * 1024;
 const VERSION = literal("HTTP/1.1 ");
+const STATUS_DIGITS = 3;
 
 const RECALLS_MAX = 8;
 
@@ -226,15 +228,15 @@ export class Http2Served implements StreamEnd, StreamHandler {
       return;
     }
     this.releaseCopy();
-    const { status, lines, linesEnd, fault } = block;
+    const { status, lines, linesEnd } = block;
     let to = writeLiteral(VERSION, TEXT);
     to = writeText(" \r\n", copyRange(status.at, status.end, to));
     const end = endLine(copyRange(lines, linesEnd, to));
     const stream = this.#stream;
-    const isAnswer = fault === "" && status.at !== 0 && block.method.at === 0;
-    const next = isAnswer ? judgeResponse(TEXT, end, stream.frame()) : -1;
+    const fault = malformation();
+    const next = fault === undefined ? judgeResponse(TEXT, end, stream.frame()) : -1;
     if (next < 0 || head.isChunked) {
-      this.#blame("upstream_invalid", `sent an invalid response: ${fault || head.message}`);
+      this.#blame("upstream_invalid", `sent an invalid response: ${fault ?? head.message}`);
       return;
     }
     const headEnd = endLine(head.end);
@@ -349,6 +351,16 @@ export class Http2Served implements StreamEnd, StreamHandler {
     }
     this.#visit.end(error);
   }
+}
+
+/** Returns why the head in `block` is not a valid response (RFC 9113 §8.3.2, §8.6), if it is not. */
+function malformation(): string | undefined {
+  const { fault, method, status } = block;
+  if (fault !== "") return fault;
+  if (method.at !== 0) return "a response with :method";
+  if (status.end - status.at !== STATUS_DIGITS) return "a missing or invalid :status";
+  const isSwitch = decimal(status.at, status.end) === SWITCHING_PROTOCOLS;
+  return isSwitch ? "the status 101, which HTTP/2 does not have" : undefined;
 }
 
 /** Encodes the neutral head in SCRATCH. */

@@ -9,11 +9,12 @@ import type { GrapevineError } from "../errors.ts";
 import { isWorthInforming } from "../http/answer-framing.ts";
 import { BODY_CHUNKED, BODY_NONE, BODY_SIZED, BODY_UNTIL_CLOSE } from "../http/body.ts";
 import { type Asked, encodeFailure } from "../http/failure.ts";
+import { removeFields } from "../http/field-lines.ts";
 import { head, REFUSED } from "../http/head.ts";
 import type { RequestHead } from "../http/message.ts";
 import type { Conn } from "../sockets.ts";
 import { Spares } from "../spares.ts";
-import { FLAG_UNSIZED } from "../stream/frames.ts";
+import { FLAG_END, FLAG_UNSIZED } from "../stream/frames.ts";
 import { BodyWriter } from "./body-writer.ts";
 
 const CHUNKED = literal("Transfer-Encoding: chunked\r\n");
@@ -123,6 +124,12 @@ export class Reply implements Asked {
     if (this.isHead || status === 204 || status === 304) {
       this.#body.begin(BODY_NONE, 0);
       return end;
+    }
+    // HTTP/2 allows trailers after a body of known length; in HTTP/1.1, they need chunks.
+    if (head.announcesTrailers && length >= 0 && (word & FLAG_END) === 0 && !this.isOld) {
+      removeFields(["content-length"]);
+      this.#body.begin(BODY_CHUNKED, length, true);
+      return writeLiteral(CHUNKED, head.end);
     }
     if ((word & FLAG_UNSIZED) === 0) {
       this.#body.begin(BODY_SIZED, Math.max(0, length));

@@ -3,10 +3,11 @@
  * Requests to destinations outside the mesh take the same path, but are only accepted from this
  * node.
  */
-import { readText } from "../bytes/arena.ts";
+import { readText, writeText } from "../bytes/arena.ts";
 import { GrapevineError } from "../errors.ts";
 import { section } from "../http/field-lines.ts";
 import { head } from "../http/head.ts";
+import { meshHostOf } from "../names.ts";
 import type { Timer } from "../seams.ts";
 import { FLAG_TUNNEL } from "../stream/frames.ts";
 import {
@@ -104,6 +105,7 @@ export class Serving<Instance extends LocalInstance, Target> {
     }
     stream.pacer = visit.pacer;
     if (!isTunnel && (place.isHttp2 || isGrpc())) {
+      if (head.authority === head.authorityEnd) supplyAuthority(place.instance);
       this.#http2PoolOf(place.target).start(
         stream,
         word,
@@ -252,6 +254,14 @@ export class Serving<Instance extends LocalInstance, Target> {
       if (this.#all.length > 0) this.#watch();
     });
   }
+}
+
+/** HTTP/1.0 needs no host, but HTTP/2 servers reset a request whose :authority is empty. */
+function supplyAuthority(instance: LocalInstance | undefined): void {
+  if (instance === undefined) return;
+  const host = meshHostOf({ service: instance.service, instance: undefined });
+  head.authority = head.end;
+  head.authorityEnd = writeText(host, head.end);
 }
 
 /** Whether only HTTP/2 can carry the request in SCRATCH. */

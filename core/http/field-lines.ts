@@ -108,7 +108,7 @@ export function judgeFields(
 function resetFields(): void {
   head.length = -1;
   head.isChunked = head.takesTrailers = head.expectsContinue = false;
-  head.isGrpc = head.isForwarded = head.isOfPage = false;
+  head.isGrpc = head.isForwarded = head.isOfPage = head.announcesTrailers = false;
   head.upgrade = head.upgradeEnd = head.traceparent = 0;
   head.credentials = 0;
   head.key = head.keyEnd = head.keepAlive = head.keepAliveEnd = 0;
@@ -150,6 +150,7 @@ function takeField(line: number, colon: number, stop: number, start: number, end
       else head.isOfPage ||= isName(line, ORIGIN);
       return end;
     case 7:
+      head.announcesTrailers ||= isName(line, TRAILER);
       return isName(line, UPGRADE) ? takeUpgrade(colon, stop, end) : end;
     case 10:
       if (isName(line, CONNECTION)) return takeConnection(colon, stop, start);
@@ -192,6 +193,7 @@ function takeField(line: number, colon: number, stop: number, start: number, end
 const TE = latin1("te");
 const HOST = latin1("host");
 const EXPECT = latin1("expect");
+const TRAILER = latin1("trailer");
 const UPGRADE = latin1("upgrade");
 const CONNECTION = latin1("connection");
 const KEEP_ALIVE = latin1("keep-alive");

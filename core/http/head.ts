@@ -46,6 +46,8 @@ export const head = {
   upgradeEnd: 0,
   /** There is a "TE: trailers" field. */
   takesTrailers: false,
+  /** There is a Trailer field. */
+  announcesTrailers: false,
   expectsContinue: false,
   /** The content type is application/grpc. */
   isGrpc: false,

@@ -1,6 +1,7 @@
 /** Requests to instances that speak HTTP/2, and share connections to them. */
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { CODE, FRAME, SETTING } from "../../../core/http2/frames.ts";
+import { serviceKey } from "../../../core/names.ts";
 import {
   END_HEADERS,
   END_STREAM,
@@ -362,4 +363,47 @@ it("a 1xx response that ends its stream is invalid", () => {
   ask("POST /");
   mesh.world.run(1_000);
   expect(mesh.records).toMatchObject([{ error: "upstream_invalid" }]);
+});
+
+it.each(["101", "200 OK"])("the status %s is invalid in HTTP/2", (status) => {
+  const block = Buffer.from(`\x08${String.fromCharCode(status.length)}${status}`);
+  const { mesh, ask } = meshOf(100, ({ peer }, stream) =>
+    peer.send(FRAME.headers, END_HEADERS, stream, block),
+  );
+  ask("POST /");
+  mesh.world.run(1_000);
+  expect(mesh.records).toMatchObject([{ error: "upstream_invalid" }]);
+});
+
+it("a request without a host gets the name of its service as :authority", () => {
+  const { mesh, instances } = meshOf(100, answerWhole);
+  mesh.http(serviceKey("default", "web")).write("OPTIONS / HTTP/1.0\r\n\r\n");
+  mesh.world.run(1_000);
+  expect(String(instances[0]?.heads[0])).toContain("\x01\x08web.mesh");
+});
+
+describe("a response with a Content-Length that announces trailers", () => {
+  const field = (name: string, value: string) =>
+    Buffer.from([0, name.length, ...Buffer.from(name), value.length, ...Buffer.from(value)]);
+  const answerWith = (body: string) => {
+    const { mesh, ask } = meshOf(100, ({ peer }, stream) => {
+      const head = [STATUS_200, field("trailer", "x-sum"), field("content-length", "4")];
+      peer.send(FRAME.headers, END_HEADERS, stream, Buffer.concat(head));
+      peer.send(FRAME.data, 0, stream, Buffer.from(body));
+      peer.send(FRAME.headers, END_HEADERS | END_STREAM, stream, field("x-sum", "7"));
+    });
+    const answer = ask("POST /");
+    mesh.world.run(1_000);
+    return answer.text;
+  };
+
+  it("reaches an HTTP/1.1 client in chunks, with its trailers", () => {
+    const text = answerWith("fine");
+    expect(text).toMatch(/Transfer-Encoding: chunked\r\n.*\r\n0\r\nx-sum: 7\r\n\r\n$/s);
+    expect(text).not.toMatch(/content-length/i);
+  });
+
+  it.each(["fin", "finer"])("does not look complete with the body %s", (body) => {
+    expect(answerWith(body)).not.toContain("\r\n0\r\n");
+  });
 });

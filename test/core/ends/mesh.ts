@@ -11,6 +11,7 @@ import { HttpClient } from "../../../core/ends/http-client.ts";
 import { POOL_DEFAULTS } from "../../../core/ends/instance-pool.ts";
 import { Serving } from "../../../core/ends/serving.ts";
 import { TcpClient } from "../../../core/ends/tcp-client.ts";
+import type { ListenerMode } from "../../../core/http/destination.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type { DecisionRecord } from "../../../core/record.ts";
 import type { RoutingPolicies } from "../../../core/router/policy.ts";
@@ -102,10 +103,11 @@ export class Mesh {
   view: MeshView;
   onRecord = (record: DecisionRecord): void => void this.records.push(record);
 
-  /** A client of the proxy. */
-  http(): SimSocket {
-    const client = new HttpClient(this.requests, { ...this.#context, mode: { kind: "proxy" } });
-    return this.#connect(client);
+  /** A client of the proxy, or of a port that leads to `service`. */
+  http(service?: ServiceKey): SimSocket {
+    const mode: ListenerMode =
+      service === undefined ? { kind: "proxy" } : { kind: "service", service, port: 80 };
+    return this.#connect(new HttpClient(this.requests, { ...this.#context, mode }));
   }
 
   /** A client of a port that leads to a TCP service. */
