@@ -47,6 +47,11 @@ export interface Conn {
   readonly keptBytes: number;
   /** Accepts all bytes, even if the peer does not keep up. */
   write(at: number, length: number): void;
+  /**
+   * Asks the kernel whether the peer has reset the connection; `onClose` follows if so. After the end of the input,
+   * only a write would tell.
+   */
+  checkReset(): void;
   /** Ends this side's direction once pending data is sent. */
   end(): void;
   /** Closes the connection once pending data is sent; drops the data if the connection is not open yet. */

@@ -126,6 +126,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
     if (this.#deadline === SINCE_NOW) this.#deadline = now + this.#context.limits.idleTimeoutMs;
     const isHalfOpen = this.#tunnel?.hasAnswerEnd === true;
     if (isHalfOpen && this.#deadline === Number.POSITIVE_INFINITY) this.#wait(HALF_OPEN_TUNNEL_MS);
+    if (this.#hasClientEnd && this.#phase === "asking") this.#conn.checkReset();
     if (this.#phase === "http2") this.#http2?.onSweep(now);
     if (now < this.#deadline) return;
     switch (this.#phase) {

@@ -62,6 +62,9 @@ export class SimConn implements Conn {
     this.#socket.write(buffer.subarray(at, at + length));
   }
 
+  /** Simulated sockets report a reset when it arrives. */
+  checkReset(): void {}
+
   end(): void {
     this.#socket.end();
   }

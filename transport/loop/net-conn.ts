@@ -7,7 +7,7 @@
  */
 import net from "node:net";
 import { TLSSocket } from "node:tls";
-import { buffer, memory, READ, READ_BYTES } from "../../core/bytes/arena.ts";
+import { buffer, memory, NO_BYTES, READ, READ_BYTES } from "../../core/bytes/arena.ts";
 import { ByteQueue } from "../../core/bytes/byte-queue.ts";
 import type { Conn, ConnHandler, SocketError } from "../../core/sockets.ts";
 import { BODY_FRAME_BYTES } from "../../core/stream/stream.ts";
@@ -267,6 +267,13 @@ class NetConn implements Conn, Watched {
     // Below the mark, "drain" does not follow. Nobody has to wait for a peer that accepts nothing any more.
     const mustWait = queued >= socket.writableHighWaterMark && this.#writeError === undefined;
     this.queuedBytes = mustWait ? queued : 0;
+  }
+
+  checkReset(): void {
+    const socket = this.#socket;
+    // Output that waits fails by itself.
+    if (this.isClosed || socket?.writable !== true || socket.writableLength > 0) return;
+    if (this.#writeError === undefined) this.#intercept(socket).write(NO_BYTES);
   }
 
   /** Counts a write. */

@@ -263,6 +263,19 @@ describe("connections that end early", () => {
     await eventually(() => rig.canceled.length === 1);
   });
 
+  it("cancels a silent response whose client was gone before it began", async () => {
+    let begin: (() => void) | undefined;
+    await rig.serve("web", (_request, response) => {
+      begin = () => response.flushHeaders();
+    });
+    const { port } = await rig.listen({ limits: { halfCloseGraceMs: 200 } });
+    const gone = new RawClient(port).send(GET("/events"));
+    await eventually(() => begin !== undefined);
+    await new Promise((resolve) => gone.socket.destroy().once("close", resolve));
+    begin?.();
+    await eventually(() => rig.canceled.length === 1);
+  });
+
   it("aborts a chunked response without its terminator when the instance dies", async () => {
     await rig.serveRaw("web", (socket) => {
       socket.once("data", () => {
