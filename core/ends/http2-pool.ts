@@ -64,7 +64,9 @@ export class Http2Pool<Target> {
   ): void {
     const served = new Http2Served(stream, this.name, visit, this.#options.clock);
     served.isPatient = isPatient;
-    const connection = this.#choose((word & FLAG_END) === 0, this.#isHeadLarge());
+    // nginx closes the whole connection when it gets trailers, as it does for a large head.
+    const isRisky = head.announcesTrailers || this.#isHeadLarge();
+    const connection = this.#choose((word & FLAG_END) === 0, isRisky);
     if (connection instanceof GrapevineError) served.fail(connection);
     else connection.start(served, word, at, end);
   }
@@ -90,7 +92,7 @@ export class Http2Pool<Target> {
     for (const served of held) {
       const chosen = connection.hasRoom
         ? connection
-        : this.#choose(served.isSending, connection.hasLargeHeads);
+        : this.#choose(served.isSending, connection.isRisky);
       if (chosen instanceof GrapevineError) served.fail(chosen);
       else chosen.startHeld(served);
     }
@@ -126,21 +128,21 @@ export class Http2Pool<Target> {
   }
 
   /** `hasMore`: the rest of a body follows, which an instance that does not read it would let block others. */
-  #choose(hasMore: boolean, isHeadLarge: boolean): SharedConnection | GrapevineError {
+  #choose(hasMore: boolean, isRisky: boolean): SharedConnection | GrapevineError {
     let blocked: SharedConnection | undefined;
     for (const connection of this.#connections) {
-      if (!connection.hasRoom || connection.hasLargeHeads !== isHeadLarge) continue;
+      if (!connection.hasRoom || connection.isRisky !== isRisky) continue;
       if (!connection.isBlocked && !(hasMore && connection.hasUpload)) return connection;
       blocked ??= connection;
     }
     const { size } = this.#connections;
     if (blocked !== undefined && size >= UNBLOCKED_MAX) return blocked;
-    if (size < CONNECTIONS_MAX) return this.#open(isHeadLarge);
+    if (size < CONNECTIONS_MAX) return this.#open(isRisky);
     const message = `${CONNECTIONS_MAX} connections to ${this.name} are full`;
     return new GrapevineError("overloaded", message);
   }
 
-  #open(hasLargeHeads: boolean): SharedConnection | GrapevineError {
+  #open(isRisky: boolean): SharedConnection | GrapevineError {
     const { clock, flushSoon } = this.#options;
     const connection = new SharedConnection(this.name, Math.max(1, this.#streamsMax), {
       now: () => clock.now(),
@@ -148,7 +150,7 @@ export class Http2Pool<Target> {
       onRecalled: (held) => this.#place(connection, held),
       onClosed: () => this.#connections.delete(connection),
     });
-    connection.hasLargeHeads = hasLargeHeads;
+    connection.isRisky = isRisky;
     try {
       connection.open(this.#options.dialer.dial(this.#target, connection), flushSoon);
     } catch (error) {
@@ -170,7 +172,8 @@ interface ConnectionHome {
 class SharedConnection implements ConnHandler, ConnectionOwner {
   readonly openedAt: number;
   isConnected = false;
-  hasLargeHeads = false;
+  /** Its requests may make the instance close it. */
+  isRisky = false;
   readonly #name: string;
   readonly #home: ConnectionHome;
   readonly #served = new LinkedList<Http2Served>();

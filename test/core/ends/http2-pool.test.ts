@@ -365,6 +365,17 @@ it("a 1xx response that ends its stream is invalid", () => {
   expect(mesh.records).toMatchObject([{ error: "upstream_invalid" }]);
 });
 
+it("a request that announces trailers shares no connection with ordinary ones", () => {
+  const { mesh, instances, ask } = meshOf(100, answerWhole);
+  for (let request = 0; request < 20; request += 1) {
+    ask("POST /", "body", request % 2 === 0 ? "" : "Trailer: x-sum\r\n");
+    mesh.world.run(100);
+  }
+  expect(instances.flatMap(({ heads }) => heads)).toHaveLength(20);
+  for (const { heads } of instances)
+    expect(new Set(heads.map((head) => head.includes("x-sum"))).size).toBe(1);
+});
+
 it.each(["101", "200 OK"])("the status %s is invalid in HTTP/2", (status) => {
   const block = Buffer.from(`\x08${String.fromCharCode(status.length)}${status}`);
   const { mesh, ask } = meshOf(100, ({ peer }, stream) =>
