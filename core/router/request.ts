@@ -456,7 +456,7 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   #open(attempt: Attempt, carrier: Carrier): void {
     const stream = carrier.open(this);
-    const { delayMs = 0 } = attempt.fault ?? {};
+    const delayMs = attempt.fault?.delayMs ?? 0;
     if (delayMs > 0) stream.end = new DelayedEnd(stream, this.#home.options.clock, delayMs);
     attempt.stream = stream;
     if (this.#outgoing.openStream(stream, this.#opening(attempt))) this.#caller.onRoom();
