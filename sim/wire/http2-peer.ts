@@ -2,10 +2,6 @@
 import { FRAME, PREFACE } from "../../core/http2/frames.ts";
 import type { SimSocket } from "./socket.ts";
 
-export const END_STREAM = 1;
-export const END_HEADERS = 4;
-export const ACK = 1;
-
 export interface Frame {
   readonly type: number;
   readonly flags: number;

@@ -5,9 +5,17 @@
  */
 import { readText, SCRATCH, writeBytes } from "../../core/bytes/arena.ts";
 import type { RawHeaders } from "../../core/http/message.ts";
-import { CODE, FRAME, FRAME_BYTES_MAX, SETTING } from "../../core/http2/frames.ts";
+import {
+  ACK,
+  CODE,
+  END_HEADERS,
+  END_STREAM,
+  FRAME,
+  FRAME_BYTES_MAX,
+  SETTING,
+} from "../../core/http2/frames.ts";
 import { BlockReader, block } from "../../core/http2/hpack.ts";
-import { ACK, END_HEADERS, END_STREAM, type Frame, Http2Peer, u32 } from "./http2-peer.ts";
+import { type Frame, Http2Peer, u32 } from "./http2-peer.ts";
 import {
   type Fields,
   fieldsOf,

@@ -1,14 +1,7 @@
 /** Clients that try to cost more than they send, and legitimate ones that resemble them. */
 import { expect, it } from "vitest";
-import { FRAME, SETTING } from "../../../core/http2/frames.ts";
-import {
-  ACK,
-  END_HEADERS,
-  END_STREAM,
-  type Frame,
-  Http2Peer,
-  u32,
-} from "../../../sim/wire/http2-peer.ts";
+import { ACK, END_HEADERS, END_STREAM, FRAME, SETTING } from "../../../core/http2/frames.ts";
+import { type Frame, Http2Peer, u32 } from "../../../sim/wire/http2-peer.ts";
 import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { Mesh } from "./mesh.ts";
 

@@ -1,9 +1,9 @@
 /** The status of a gRPC call counts for or against its instance, wherever the response carries it. */
 import { expect, it, vi } from "vitest";
-import { FRAME } from "../../../core/http2/frames.ts";
+import { END_HEADERS, END_STREAM, FRAME } from "../../../core/http2/frames.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import { createRoutingPolicies } from "../../../policies/routing.ts";
-import { END_HEADERS, END_STREAM, Http2Peer } from "../../../sim/wire/http2-peer.ts";
+import { Http2Peer } from "../../../sim/wire/http2-peer.ts";
 import { Mesh } from "./mesh.ts";
 
 const HEAD = "\x88\x0f\x10\x10application/grpc";

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { afterEach, expect, it, vi } from "vitest";
 import { buffer, memory, READ, writeText } from "../../../core/bytes/arena.ts";
 import { Serving } from "../../../core/ends/serving.ts";
-import { FRAME } from "../../../core/http2/frames.ts";
+import { END_HEADERS, END_STREAM, FRAME } from "../../../core/http2/frames.ts";
 import { decodeError } from "../../../core/link/failures.ts";
 import type { Carrier } from "../../../core/stream/carrier.ts";
 import {
@@ -21,7 +21,7 @@ import {
 } from "../../../core/stream/frames.ts";
 import { writeOpening } from "../../../core/stream/opening.ts";
 import type { NodeId } from "../../../core/types.ts";
-import { END_HEADERS, END_STREAM, type Frame, Http2Peer } from "../../../sim/wire/http2-peer.ts";
+import { type Frame, Http2Peer } from "../../../sim/wire/http2-peer.ts";
 import { Mesh } from "./mesh.ts";
 
 type Sent = readonly [word: number, payload: string];

@@ -1,14 +1,8 @@
 /** Requests to instances that speak HTTP/2, and share connections to them. */
 import { describe, expect, it } from "vitest";
-import { CODE, FRAME, SETTING } from "../../../core/http2/frames.ts";
+import { CODE, END_HEADERS, END_STREAM, FRAME, SETTING } from "../../../core/http2/frames.ts";
 import { serviceKey } from "../../../core/names.ts";
-import {
-  END_HEADERS,
-  END_STREAM,
-  type Frame,
-  Http2Peer,
-  u32,
-} from "../../../sim/wire/http2-peer.ts";
+import { type Frame, Http2Peer, u32 } from "../../../sim/wire/http2-peer.ts";
 import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { Mesh } from "./mesh.ts";
 

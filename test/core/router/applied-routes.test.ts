@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
 import type { RawHeaders } from "../../../core/http/message.ts";
-import { FRAME } from "../../../core/http2/frames.ts";
+import { END_HEADERS, END_STREAM, FRAME } from "../../../core/http2/frames.ts";
 import type { ServiceKey } from "../../../core/types.ts";
-import { END_HEADERS, END_STREAM, Http2Peer } from "../../../sim/wire/http2-peer.ts";
+import { Http2Peer } from "../../../sim/wire/http2-peer.ts";
 import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { ORDERS, route, routing, to } from "../../policies/routes/fixture.ts";
 import { Mesh } from "../ends/mesh.ts";
