@@ -5,8 +5,8 @@
  * of them stay empty. The measures below therefore begin early, and leave room for what is in transit.
  */
 import { GrapevineError } from "../errors.ts";
+import { SharedBytes } from "../rate/shared-bytes.ts";
 import type { SharedNumbers } from "../rate/shared-numbers.ts";
-import { Tally } from "../rate/tally.ts";
 import type { Clock } from "../seams.ts";
 import type { NodeId } from "../types.ts";
 import type { LinkConfig } from "./config.ts";
@@ -38,14 +38,14 @@ type Limits = Pick<LinkConfig, "heldBytesMax" | "heldBytesPerPeerMax">;
 export class HeldBytes {
   readonly #limits: Limits;
   readonly #options: HeldBytesOptions;
-  readonly #byPeer = new Map<NodeId, Tally>();
-  readonly #total: Tally;
+  readonly #byPeer = new Map<NodeId, SharedBytes>();
+  readonly #total: SharedBytes;
   #trimSize = IDLE_PEERS;
 
   constructor(limits: Limits, options: HeldBytesOptions) {
     this.#limits = limits;
     this.#options = options;
-    this.#total = new Tally(options.shared?.count("held bytes"), options.clock);
+    this.#total = new SharedBytes(options.shared?.count("held bytes"), options.clock);
   }
 
   /** Returns why a call is refused, if it is. */
@@ -77,7 +77,7 @@ export class HeldBytes {
 
   /** `bytes` is negative when memory is released. */
   add(peer: NodeId, bytes: number): void {
-    this.#tallyOf(peer).add(bytes);
+    this.#bytesOf(peer).add(bytes);
     this.#total.add(bytes);
   }
 
@@ -85,18 +85,18 @@ export class HeldBytes {
   #room(peer: NodeId, share: number): number {
     const { heldBytesMax, heldBytesPerPeerMax } = this.#limits;
     const total = this.#total.sum();
-    const ofPeer = total === 0 ? 0 : this.#tallyOf(peer).sum();
+    const ofPeer = total === 0 ? 0 : this.#bytesOf(peer).sum();
     return Math.min(share * heldBytesPerPeerMax - ofPeer, share * heldBytesMax - total);
   }
 
-  #tallyOf(peer: NodeId): Tally {
+  #bytesOf(peer: NodeId): SharedBytes {
     const known = this.#byPeer.get(peer);
     if (known !== undefined) return known;
     if (this.#byPeer.size >= this.#trimSize) this.#trim();
     const { shared, clock } = this.#options;
-    const tally = new Tally(shared?.count(`held bytes of ${peer}`), clock);
-    this.#byPeer.set(peer, tally);
-    return tally;
+    const held = new SharedBytes(shared?.count(`held bytes of ${peer}`), clock);
+    this.#byPeer.set(peer, held);
+    return held;
   }
 
   /** Not as soon as nothing is held for a peer: each of its calls would then create an entry. */
@@ -111,6 +111,6 @@ export class HeldBytes {
 
   #describe(peer: NodeId): string {
     const held = `${this.#total.sum()} bytes of calls and bodies wait for their readers`;
-    return `${held} at the instance's agent, ${this.#tallyOf(peer).sum()} of them from this peer`;
+    return `${held} at the instance's agent, ${this.#bytesOf(peer).sum()} of them from this peer`;
   }
 }

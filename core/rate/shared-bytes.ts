@@ -8,7 +8,7 @@ import type { ThreadCount } from "./shared-numbers.ts";
 const STEP_BYTES = 32 * 1024;
 const READ_INTERVAL_MS = 5;
 
-export class Tally {
+export class SharedBytes {
   /** This thread's part. */
   own = 0;
   readonly #count: ThreadCount | undefined;
