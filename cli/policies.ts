@@ -2,11 +2,12 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
-import { text } from "node:stream/consumers";
+import { buffer } from "node:stream/consumers";
 import type { PolicyChange } from "../agent/policies/administration.ts";
 import type { SecretReader } from "../agent/policies/changes.ts";
 import type { PolicyFile } from "../agent/policies/policy-file.ts";
 import { GrapevineError } from "../core/errors.ts";
+import { decodeFileText } from "../core/file-text.ts";
 import type { PolicyKey, PolicyObject } from "../core/policy.ts";
 import type { WallMillis } from "../core/types.ts";
 import { type Call, type Flag, usageError } from "./command.ts";
@@ -74,8 +75,8 @@ function filesAt({ terminal }: Call, path: string): readonly string[] {
 async function readText({ terminal }: Call, path: string): Promise<string> {
   try {
     // Its descriptor may be non-blocking, and then cannot be read like a file.
-    if (path === "-") return await text(process.stdin);
-    return readFileSync(resolve(terminal.folder, path), "utf8");
+    if (path === "-") return decodeFileText(await buffer(process.stdin));
+    return decodeFileText(readFileSync(resolve(terminal.folder, path)));
   } catch (cause) {
     const { message } = cause as Error;
     throw new GrapevineError("not_found", `${path} cannot be read: ${message}`, { cause });

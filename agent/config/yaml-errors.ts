@@ -14,8 +14,7 @@ const FALSE_SPACE = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u2060\u3000]/;
 
 /** "" if the text of a file can be what its author wrote. */
 export function problemOfEncoding(text: string): string {
-  // Windows tools like to write UTF-16, in which every other byte is 0.
-  return text.includes("\0") ? "is not encoded in UTF-8; save it again in that encoding" : "";
+  return text.includes("\0") ? "is not encoded in UTF-8 or UTF-16; save it again as UTF-8" : "";
 }
 
 /** The errors that the parser has found in `text`, each with its cause if that is in the same lines. */

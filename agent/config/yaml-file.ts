@@ -6,6 +6,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument } from "yaml";
+import { decodeFileText } from "../../core/file-text.ts";
 import { closest } from "../registrations/closest.ts";
 import { kindOf } from "../registrations/fields.ts";
 import type { Registration } from "../registrations/registration.ts";
@@ -30,7 +31,7 @@ export function readConfigFile(path: string): ConfigFile {
   let text: string;
   try {
     if (statSync(path).size > CONFIG_BYTES_MAX) return failed(`${path}: is larger than 1 MiB`);
-    text = readFileSync(path, "utf8");
+    text = decodeFileText(readFileSync(path));
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
     return failed(

@@ -48,10 +48,10 @@ describe("the configuration file", () => {
     expect(problems(text)[0]).toBe(`a.yaml:${problem}`);
   });
 
-  it("in UTF-16 is refused with the remedy", () => {
-    const utf16 = Buffer.from("\ufeffname: a\n", "utf16le").toString("utf8");
-    expect(problems(utf16)).toEqual([
-      "a.yaml: is not encoded in UTF-8; save it again in that encoding",
+  it("in an unknown encoding is refused with the remedy", () => {
+    const utf32 = [..."name: a\n"].map((char) => `${char}\0\0\0`).join("");
+    expect(problems(utf32)).toEqual([
+      "a.yaml: is not encoded in UTF-8 or UTF-16; save it again as UTF-8",
     ]);
   });
 
