@@ -6,7 +6,19 @@
  * with generated code. These, and values that are nested too deeply, are rejected before the
  * library sees them.
  */
-import { Packr } from "msgpackr";
+import { addExtension, Packr } from "msgpackr";
+
+/** Matches every view of memory whose elements are not plain bytes. */
+const WideView = Object.defineProperty(class {}, Symbol.hasInstance, {
+  value: (value: unknown) => ArrayBuffer.isView(value) && !(value instanceof Uint8Array),
+});
+
+// The library reserves the size of such a view in bytes, but writes one byte for each element. The
+// rest would be whatever the process had stored there before.
+addExtension({
+  Class: WideView,
+  write: (view: ArrayBufferView) => new Uint8Array(view.buffer, view.byteOffset, view.byteLength),
+});
 
 /** The library would silently write a function as undefined. */
 class PlainPackr extends Packr {

@@ -42,8 +42,8 @@ const RECEIVED_BYTES = SEALED_BYTES + RECEIVED_READ_BYTES;
 
 const BYTES = RECEIVED + RECEIVED_BYTES;
 
-/** Three views of the same memory, which is not zeroed: a page is committed when it is touched. */
-export const buffer = Buffer.allocUnsafeSlow(BYTES);
+/** Three views of the same memory. The kernel zeroes and commits a page when it is first touched. */
+export const buffer = Buffer.alloc(BYTES);
 export const memory = new Uint8Array(buffer.buffer, buffer.byteOffset, BYTES);
 export const words = new Int32Array(buffer.buffer, buffer.byteOffset, BYTES / 4);
 

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
-import { describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, vi } from "vitest";
+import { buffer as arena } from "../../../core/bytes/arena.ts";
 import type { SeededRandom } from "../../../core/random.ts";
 import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { NO_ROUTES } from "../router/fakes.ts";
@@ -62,6 +63,29 @@ describe("random requests through two nodes", () => {
     expect(mesh.requests.inFlight).toBe(0);
     expect(mesh.streams).toBe(0);
     expect(mesh.active).toBe(0);
+  });
+});
+
+describe("memory that was never written", () => {
+  const POISON = "\xde\xad\xbe\xef";
+  afterEach(() => vi.restoreAllMocks());
+
+  it("reaches no peer, instance or client", () => {
+    const poisoned = (size: number) => Buffer.alloc(size, POISON, "latin1");
+    vi.spyOn(Buffer, "allocUnsafe").mockImplementation(poisoned);
+    vi.spyOn(Buffer, "allocUnsafeSlow").mockImplementation(poisoned);
+    arena.fill(POISON, "latin1");
+    const mesh = new Mesh(5, { "default/web": "http" }, serve);
+    for (let round = 0; round < 40; round += 1) {
+      const { client, direct } = converse(mesh.http(), mesh.random);
+      mesh.world.run(100);
+      expect(client.heard).toEqual(direct.heard);
+    }
+    const channels = [...mesh.world.nodes.values()].flatMap((node) => node.channels);
+    const sent = Buffer.concat(channels.flatMap((channel) => channel.sent)).toString("latin1");
+    expect(sent.length).toBeGreaterThan(50_000);
+    // Any three bytes of it, because padding is shorter than the pattern.
+    expect(sent.match(/\xde\xad\xbe|\xad\xbe\xef|\xbe\xef\xde|\xef\xde\xad/)).toBeNull();
   });
 });
 
