@@ -1,8 +1,10 @@
 /** `grapevine ca inspect`: shows an identity, certificate or authority without its secrets. */
 import { resolve } from "node:path";
+import { rightsOf } from "../../core/trust/certificate.ts";
 import type { Inspection } from "../../transport/identity/inspect.ts";
 import type { Command } from "../command.ts";
 import { print } from "../output.ts";
+import { rightsRows } from "../rights.ts";
 import { columns, printable } from "../text-table.ts";
 
 export const command: Command = {
@@ -43,8 +45,7 @@ function rows(inspection: Inspection): string[][] {
     ];
   }
   const { certificate } = inspection;
-  const { name, zone, region, services, policies, gateways, observe } = certificate;
-  const { workloads = services } = certificate;
+  const { name, zone, region } = certificate;
   const { notBefore, notAfter, serial, peer } = certificate;
   const left = notAfter - Date.now();
   const expiry = left < 0 ? "expired" : `${Math.floor(left / 86_400_000)} days left`;
@@ -55,11 +56,7 @@ function rows(inspection: Inspection): string[][] {
     ["id", peer],
     ...(zone === "" ? [] : [["zone", zone]]),
     ...(region === "" ? [] : [["region", region]]),
-    ["may offer", services.join(", ")],
-    ["may sign policies for", policies.join(", ")],
-    ["may serve", gateways.join(", ")],
-    ["may observe", observe.join(", ")],
-    ["may call as", workloads.join(", ")],
+    ...rightsRows(rightsOf(certificate)),
     ["valid", `${isoDate(notBefore)} to ${isoDate(notAfter)} (${expiry})`],
     ["serial", serial],
     ...(inspection.kind === "identity" ? [["trusts", inspection.roots.join(", ")]] : []),

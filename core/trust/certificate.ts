@@ -63,6 +63,16 @@ export interface Certificate {
   readonly serial: string;
 }
 
+export const RIGHTS = ["services", "policies", "gateways", "observe", "workloads"] as const;
+export type Right = (typeof RIGHTS)[number];
+/** The patterns of each right. */
+export type Rights = Readonly<Record<Right, readonly string[]>>;
+
+export function rightsOf(certificate: Pick<Certificate, Right>): Rights {
+  const { services, policies, gateways, observe, workloads = services } = certificate;
+  return { services, policies, gateways, observe, workloads };
+}
+
 export type CertificateRefusal =
   | "malformed"
   | "trust_domain"

@@ -1,7 +1,7 @@
-import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, describe, expect, it } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { grapevine, type TerminalOptions } from "./terminal.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "grapevine-ca-"));
@@ -83,12 +83,95 @@ describe("ca", () => {
     await ca("init one --trust-domain example.org");
     await ca("init two --trust-domain example.org");
     await ca("issue --ca one --name h --any-service -o h.id");
-    expect((await ca("issue --ca two --renew h.id -o h2.id")).code).toBe(0);
+    expect((await ca("issue --ca two --from one --renew h.id -o h2.id")).code).toBe(0);
     const { roots } = JSON.parse((await ca("inspect h2.id --json")).out);
     const ids = ["one", "two"].map(
       async (name) => JSON.parse((await ca(`inspect ${name} --json`)).out).id,
     );
     expect(roots).toEqual(await Promise.all(ids));
+  });
+
+  it.each([
+    ["a byte order mark", (text) => Buffer.from(`\ufeff${text}`)],
+    ["UTF-16 and CRLF", (text) => Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le")],
+  ] satisfies [string, (text: string) => Buffer][])("reads files with %s", async (_how, save) => {
+    await ca("init saved --trust-domain example.org");
+    rmSync(join(folder, "s.id"), { force: true });
+    await ca("issue --ca saved --name s --any-service -o s.id");
+    const before = await ca("inspect s.id --json");
+    writeFileSync(join(folder, "s.id"), save(readFileSync(join(folder, "s.id"), "utf8")));
+    expect(await ca("inspect s.id --json")).toEqual(before);
+    expect((await ca("issue --ca saved --renew s.id")).code).toBe(0);
+  });
+
+  describe("renewal", () => {
+    const read = (file: string) => readFileSync(join(folder, file), "utf8");
+    async function refusal(file: string, args: string) {
+      const before = read(file);
+      const { code, err } = await ca(`issue --renew ${file} ${args}`);
+      expect([code, read(file)]).toEqual([1, before]);
+      return err;
+    }
+    beforeAll(async () => {
+      await ca("init ours --trust-domain example.org");
+      await ca("init theirs --trust-domain example.org");
+    });
+    afterEach(() => vi.useRealTimers());
+
+    it("prints the rights", async () => {
+      await ca("issue --ca ours --name p --services shop/* --gateways infra/edge -o p.id");
+      const { out } = await ca("issue --ca ours --renew p.id");
+      expect(out).toMatch(
+        /may offer +shop\/\*\nmay sign policies for +none\nmay serve +infra\/edge/,
+      );
+      const { rights } = JSON.parse((await ca("issue --ca ours --renew p.id --json")).out);
+      expect(rights).toMatchObject({ services: ["shop/*"], policies: [], workloads: ["shop/*"] });
+    });
+
+    it("refuses an identity of another authority", async () => {
+      await ca("issue --ca theirs --name x --services none --policies */* -o x1.id");
+      expect(await refusal("x1.id", "--ca ours")).toMatch(/not issued by the authority.*--from/);
+    });
+
+    it("refuses a certificate whose rights were edited", async () => {
+      await ca("issue --ca ours --name e --services shop/aaaa -o e.id");
+      const document = JSON.parse(read("e.id"));
+      const signed = Buffer.from(document.certificate, "base64").toString("latin1");
+      const edited = Buffer.from(signed.replace("shop/aaaa", "****/****"), "latin1");
+      const certificate = edited.toString("base64");
+      writeFileSync(join(folder, "e.id"), JSON.stringify({ ...document, certificate }));
+      expect(await refusal("e.id", "--ca ours")).toContain("changed after it was signed");
+    });
+
+    it("refuses a revoked identity, an expired copy of it, and its move elsewhere", async () => {
+      await ca("issue --ca ours --name v --any-service --ttl 1h -o v0.id");
+      await ca("issue --ca ours --renew v0.id -o v1.id");
+      vi.setSystemTime(Date.now() + 2 * 3_600_000);
+      await ca("revoke --ca ours --name v");
+      expect(await refusal("v1.id", "--ca ours")).toContain('"v" was revoked');
+      expect(await refusal("v0.id", "--ca ours")).toContain('"v" was revoked');
+      expect(await refusal("v1.id", "--ca theirs --from ours")).toContain('"v" was revoked');
+    });
+
+    it("renews an expired identity only while a revocation would still be listed", async () => {
+      await ca("init lapsed --trust-domain example.org");
+      for (const name of ["stolen", "idle", "other"]) {
+        const ttl = name === "other" ? "9h" : "1h";
+        await ca(`issue --ca lapsed --name ${name} --any-service --ttl ${ttl} -o ${name}.id`);
+      }
+      await ca("revoke --ca lapsed --name stolen");
+      vi.setSystemTime(Date.now() + 2 * 3_600_000);
+      expect((await ca("issue --ca lapsed --renew idle.id")).code).toBe(0);
+      await ca("revoke --ca lapsed --name other");
+      expect(await refusal("stolen.id", "--ca lapsed")).toContain("no longer knows whether");
+    });
+
+    it("gives an earlier copy no right that was taken away, unless a flag does", async () => {
+      await ca("issue --ca ours --name w --services none --policies */* -o w0.id");
+      await ca("issue --ca ours --renew w0.id --policies shop/* -o w1.id");
+      expect(await refusal("w0.id", "--ca ours")).toMatch(/no longer has \*\/\*.*--policies/);
+      expect((await ca("issue --ca ours --renew w0.id --policies */*")).code).toBe(0);
+    });
   });
 
   it.each([

@@ -15,6 +15,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
+import { decodeFileText } from "../../core/file-text.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 
 /** Larger than any list of revoked certificates; prevents a wrong path from filling memory. */
@@ -74,7 +75,7 @@ export function parseIdentityFile(
 ): Record<string, unknown> {
   let document: unknown;
   try {
-    document = JSON.parse(Buffer.from(bytes).toString("utf8"));
+    document = JSON.parse(decodeFileText(bytes));
   } catch {
     throw invalid(path, "it is not JSON (truncated, or another kind of file)", remedy);
   }

@@ -3,6 +3,7 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
+import { decodeFileText } from "../../core/file-text.ts";
 import { type Certificate, readCertificate } from "../../core/trust/certificate.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { AUTHORITY_FILE } from "./authority.ts";
@@ -56,7 +57,7 @@ export function inspectFile(path: string): Inspection {
 
 function kindOf(bytes: Buffer): unknown {
   try {
-    const document: unknown = JSON.parse(bytes.toString("utf8"));
+    const document: unknown = JSON.parse(decodeFileText(bytes));
     return isRecord(document) ? document["grapevine"] : undefined;
   } catch {
     return undefined;

@@ -7,11 +7,12 @@ import { join } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
 import {
   REVOCATIONS_MAX,
+  type RevocationList,
   type RevokedCertificate,
   readRevocations,
   signRevocations,
 } from "../../core/trust/revocations.ts";
-import { type IssuedCertificate, openAuthority, readIssued } from "./authority.ts";
+import { openAuthority } from "./authority.ts";
 import {
   base64Field,
   FILE_VERSION,
@@ -22,6 +23,7 @@ import {
   toBase64,
   writeSecretFile,
 } from "./files.ts";
+import { type IssuedCertificate, readIssued } from "./ledger.ts";
 
 const LIST_FILE = "revocations.json";
 const REMEDY = 'create one with "grapevine ca revoke"';
@@ -42,7 +44,7 @@ export function revokeCertificates({ dir, passphrase, target }: RevokeRequest): 
 } {
   const { trustDomain, signer } = openAuthority(dir, passphrase);
   const path = join(dir, LIST_FILE);
-  const previous = existsSync(path) ? readRevocations(readRevocationFile(path)) : undefined;
+  const previous = readAuthorityRevocations(dir);
   const now = Date.now();
   const kept = (previous?.entries ?? []).filter(({ notAfter }) => notAfter > now);
   const known = new Set(kept.map(({ serial }) => serial));
@@ -80,6 +82,12 @@ export function revokeCertificates({ dir, passphrase, target }: RevokeRequest): 
     });
   }
   return { path, revoked };
+}
+
+/** The newest list of the authority in `dir`; undefined if it has revoked nothing. */
+export function readAuthorityRevocations(dir: string): RevocationList | undefined {
+  const path = join(dir, LIST_FILE);
+  return existsSync(path) ? readRevocations(readRevocationFile(path)) : undefined;
 }
 
 /** The signed list in a file of revokeCertificates. Throws `identity_missing` or `identity_invalid`. */

@@ -3,7 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { readRevocations } from "../../../core/trust/revocations.ts";
-import { createAuthority, issueIdentity } from "../../../transport/identity/authority.ts";
+import { createAuthority } from "../../../transport/identity/authority.ts";
+import { issueIdentity } from "../../../transport/identity/issue.ts";
 import { readRevocationFile, revokeCertificates } from "../../../transport/identity/revoke.ts";
 
 let dir: string;

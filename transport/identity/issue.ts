@@ -1,0 +1,161 @@
+/** Issues and renews the identities of nodes, as an offline authority. */
+import { GrapevineError } from "../../core/errors.ts";
+import { isLabel } from "../../core/names.ts";
+import {
+  CERTIFICATE_SERVICES_MAX,
+  type Certificate,
+  isServicePattern,
+  issueCertificate,
+  RIGHTS,
+  type Right,
+  type Rights,
+  readCertificate,
+  rightsOf,
+} from "../../core/trust/certificate.ts";
+import { isPlace } from "../../core/trust/fields.ts";
+import type { NodeId } from "../../core/types.ts";
+import { newSerial, openAuthority } from "./authority.ts";
+import { type Bundle, formatBundle, readBundle } from "./bundle.ts";
+import { recordIssue } from "./ledger.ts";
+import { checkRenewal } from "./renewal.ts";
+import { KeySigner, newSeed } from "./signing.ts";
+
+const CERTIFICATE_TTL_MS = 90 * 86_400_000;
+const OPERATOR_TTL_MS_MAX = 7 * 86_400_000;
+/** Prevents a typo from creating a certificate that is valid forever. */
+const CERTIFICATE_TTL_MS_MAX = 10 * 366 * 86_400_000;
+
+export interface IssueRequest {
+  /** The authority's directory. */
+  readonly dir: string;
+  readonly passphrase: string | undefined;
+  /** An identity file to renew; if undefined, a new key is created. */
+  readonly renew?: string | undefined;
+  /** The directory of the authority that issued the identity to renew; by default, `dir`. */
+  readonly from?: string | undefined;
+  /** The node's name, a DNS label. A renewal keeps the existing name. */
+  readonly name?: string | undefined;
+  /** Default "": the node chooses. A renewal keeps zone, region and services by default. */
+  readonly zone?: string | undefined;
+  readonly region?: string | undefined;
+  /** "NAMESPACE/NAME" patterns with "*". Default: none; a renewal keeps all rights. */
+  readonly services?: readonly string[] | undefined;
+  readonly policies?: readonly string[] | undefined;
+  readonly gateways?: readonly string[] | undefined;
+  readonly observe?: readonly string[] | undefined;
+  /** Default: those of `services`. */
+  readonly workloads?: readonly string[] | undefined;
+  /** Default 90 days; 7 with policies, and never more: such identities are for people. */
+  readonly ttlMs?: number | undefined;
+}
+
+export interface Issued {
+  /** The content of the identity file. Secret: it contains the private key. */
+  readonly bundle: string;
+  readonly name: string;
+  readonly id: NodeId;
+  readonly serial: string;
+  /** Unix milliseconds. */
+  readonly notAfter: number;
+  readonly rights: Rights;
+  /** The authorities whose certificates the node accepts. */
+  readonly roots: readonly NodeId[];
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Certifies a new key or the key of an identity to renew. Throws `invalid_argument` and the errors
+ * of openAuthority, readBundle and checkRenewal.
+ */
+export function issueIdentity(request: IssueRequest): Issued {
+  const { dir } = request;
+  const previous = request.renew === undefined ? undefined : readBundle(request.renew);
+  const subject = subjectOf(request, previous);
+  const isOperator = subject.policies.length > 0;
+  const { ttlMs = isOperator ? OPERATOR_TTL_MS_MAX : CERTIFICATE_TTL_MS } = request;
+  checkRequest(subject, ttlMs);
+  const { trustDomain, signer, warning } = openAuthority(dir, request.passphrase);
+  if (previous !== undefined && previous.trustDomain !== trustDomain) {
+    throw new GrapevineError(
+      "invalid_argument",
+      `${request.renew} belongs to trust domain "${previous.trustDomain}", the authority in ${dir} ` +
+        `to "${trustDomain}"`,
+    );
+  }
+  const rights = rightsOf(subject);
+  if (request.renew !== undefined && previous !== undefined) {
+    const isKept = (right: Right) => request[right] === undefined;
+    checkRenewal(request.renew, previous.certificate, request.from ?? dir, RIGHTS.filter(isKept));
+  }
+  const seed = previous?.seed ?? newSeed();
+  const { id } = new KeySigner(seed);
+  const notBefore = Date.now();
+  const notAfter = notBefore + Math.floor(ttlMs);
+  const serial = newSerial();
+  const certificate = issueCertificate(
+    { ...subject, trustDomain, peer: id, notBefore, notAfter, serial },
+    signer,
+  );
+  const { name } = subject;
+  recordIssue(dir, { serial, name, peer: id, notBefore, notAfter, rights });
+  // A renewal keeps existing roots: other nodes may have certificates from another authority.
+  const roots = [...new Set([...(previous?.roots ?? []), signer.id])];
+  const bundle = formatBundle({ trustDomain, seed, certificate, roots });
+  const warnings = warning === undefined ? [] : [warning];
+  return { bundle, name, id, serial, notAfter, rights, roots, warnings };
+}
+
+/** The fields of a certificate that describe its node. */
+type Subject = Pick<
+  Certificate,
+  "name" | "zone" | "region" | "services" | "policies" | "gateways" | "observe" | "workloads"
+>;
+
+function subjectOf(request: IssueRequest, previous: Bundle | undefined): Subject {
+  const known = previous === undefined ? undefined : readCertificate(previous.certificate);
+  if (known !== undefined && request.name !== undefined && request.name !== known.name) {
+    throw new GrapevineError(
+      "invalid_argument",
+      `${request.renew} is the identity of "${known.name}", and a renewal keeps the name; issue ` +
+        `a new identity for "${request.name}"`,
+    );
+  }
+  const workloads = request.workloads ?? known?.workloads;
+  return {
+    name: request.name ?? known?.name ?? "",
+    zone: request.zone ?? known?.zone ?? "",
+    region: request.region ?? known?.region ?? "",
+    services: request.services ?? known?.services ?? [],
+    policies: request.policies ?? known?.policies ?? [],
+    gateways: request.gateways ?? known?.gateways ?? [],
+    observe: request.observe ?? known?.observe ?? [],
+    ...(workloads === undefined ? {} : { workloads }),
+  };
+}
+
+function checkRequest({ name, zone, region, ...rights }: Subject, ttlMs: number): void {
+  const wrong = (what: string) => new GrapevineError("invalid_argument", what);
+  if (!isLabel(name)) {
+    throw wrong(`name "${name}" is not a DNS label: 1 to 63 of a-z, 0-9 and "-"`);
+  }
+  for (const [what, place] of Object.entries({ zone, region })) {
+    if (!isPlace(place)) {
+      throw wrong(`invalid ${what} "${place}": use up to 63 letters, digits, ".", "_" and "-"`);
+    }
+  }
+  for (const [what, patterns = []] of Object.entries(rights)) {
+    if (patterns.length > CERTIFICATE_SERVICES_MAX) {
+      const limit = `the limit of ${CERTIFICATE_SERVICES_MAX}`;
+      throw wrong(`${patterns.length} patterns for ${what} exceed ${limit}`);
+    }
+    const odd = patterns.find((pattern) => !isServicePattern(pattern));
+    if (odd === undefined) continue;
+    throw wrong(`"${odd}" in ${what} is not NAMESPACE/NAME (with "*" for any characters)`);
+  }
+  if (rights.policies.length > 0 && ttlMs > OPERATOR_TTL_MS_MAX) {
+    throw wrong("an identity that may sign policies can be valid for 7 days at most");
+  }
+  if (!(ttlMs >= 1_000 && ttlMs <= CERTIFICATE_TTL_MS_MAX)) {
+    throw wrong("the validity period must be between 1 second and 10 years");
+  }
+}
