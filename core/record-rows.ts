@@ -8,7 +8,7 @@ import type { Recorded } from "./records.ts";
 import type { NodeId, WallMillis } from "./types.ts";
 
 /** The width of a row. */
-export const VALUES = 20;
+export const VALUES = 21;
 export const NUMBERS = 15;
 /** Rows that are allocated together: a quiet agent needs few. */
 const PAGE_ROWS = 500;
@@ -77,7 +77,8 @@ export function isOrdinary(record: DecisionRecord): boolean {
     record.error === null &&
     record.errorMessage === null &&
     record.executed === null;
-  return isUsual && isOrdinaryAttempt(record.attempts[0] as AttemptRecord);
+  const attempt = record.attempts[0] as AttemptRecord;
+  return isUsual && attempt.grpcStatus === record.grpcStatus && isOrdinaryAttempt(attempt);
 }
 
 function isOrdinaryAttempt(attempt: AttemptRecord): boolean {
@@ -115,6 +116,7 @@ export function writeValues(record: DecisionRecord, values: unknown[], at: numbe
   values[at + 17] = attempt.reason;
   values[at + 18] = attempt.breaker;
   values[at + 19] = record.route;
+  values[at + 20] = record.grpcStatus;
 }
 
 export function writeNumbers(record: DecisionRecord, numbers: Float64Array, at: number): void {
@@ -175,6 +177,7 @@ export function readRecord(
     headMs: number(8),
     outcome: "answered",
     status: number(9),
+    grpcStatus: values[at + 20] as number | null,
     error: null,
     errorMessage: null,
     executed: null,
@@ -200,6 +203,7 @@ function readAttempt(
     endMs: numbers[first + 3] as number,
     outcome: "answered",
     status: numbers[first + 4] as number,
+    grpcStatus: values[at + 6] as number | null,
     error: null,
     errorMessage: null,
     executed: null,

@@ -5,15 +5,41 @@
 import type { GrapevineError } from "../errors.ts";
 import type { RawHeaders } from "../http/message.ts";
 import { findField, headField } from "../http/rewrite-head.ts";
-import { NO_FIELDS } from "../http/syntax.ts";
+import { fieldValue, NO_FIELDS } from "../http/syntax.ts";
+
+/** The codes of google.rpc.Code, by number. */
+const NAMES: readonly string[] = [
+  ...["OK", "CANCELLED", "UNKNOWN", "INVALID_ARGUMENT", "DEADLINE_EXCEEDED", "NOT_FOUND"],
+  ...["ALREADY_EXISTS", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED", "FAILED_PRECONDITION"],
+  ...["ABORTED", "OUT_OF_RANGE", "UNIMPLEMENTED", "INTERNAL", "UNAVAILABLE", "DATA_LOSS"],
+  "UNAUTHENTICATED",
+];
+const BY_TEXT: ReadonlyMap<string, number> = new Map(NAMES.map((_name, code) => [`${code}`, code]));
 
 const CANCELLED = 1;
+const UNKNOWN = 2;
 const DEADLINE_EXCEEDED = 4;
 const PERMISSION_DENIED = 7;
 const RESOURCE_EXHAUSTED = 8;
 const UNIMPLEMENTED = 12;
 const INTERNAL = 13;
 const UNAVAILABLE = 14;
+const UNAUTHENTICATED = 16;
+
+/** How clients read a response that has no gRPC status. */
+const BY_HTTP_STATUS: Readonly<Record<number, number>> = {
+  400: INTERNAL,
+  401: UNAUTHENTICATED,
+  403: PERMISSION_DENIED,
+  404: UNIMPLEMENTED,
+  429: UNAVAILABLE,
+  502: UNAVAILABLE,
+  503: UNAVAILABLE,
+  504: UNAVAILABLE,
+};
+
+/** A client's timer starts before its call arrives, so it cancels the call a little before the deadline. */
+const DEADLINE_SHARE_MIN = 0.8;
 
 const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
@@ -42,6 +68,28 @@ export function grpcHeadFields(): RawHeaders {
 export function grpcStatusFields(at: number, end: number): RawHeaders {
   const status = findField("grpc-status", at, end);
   return status === undefined ? NO_FIELDS : ["grpc-status", status];
+}
+
+/** Such as "INTERNAL". */
+export function grpcStatusName(code: number): string {
+  return NAMES[code] ?? `${code}`;
+}
+
+/** The status among the fields; null without one. A code that gRPC does not define is UNKNOWN. */
+export function grpcStatusIn(fields: RawHeaders): number | null {
+  const text = fieldValue(fields, "grpc-status");
+  return text === undefined ? null : (BY_TEXT.get(text) ?? UNKNOWN);
+}
+
+/** For a response without a gRPC status. Null for 200, because gRPC-Web has the status in its body. */
+export function grpcStatusOfHttp(status: number): number | null {
+  return status === 200 ? null : (BY_HTTP_STATUS[status] ?? UNKNOWN);
+}
+
+/** The status of a call that its client gave up after `waitedMs`. */
+export function grpcStatusOfCancel(waitedMs: number, timeoutMs: number | undefined): number {
+  const isDue = timeoutMs !== undefined && waitedMs >= DEADLINE_SHARE_MIN * timeoutMs;
+  return isDue ? DEADLINE_EXCEEDED : CANCELLED;
 }
 
 /** Follows gRPC's mapping of HTTP statuses, but is more precise where the mesh knows more. */

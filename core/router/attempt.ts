@@ -6,6 +6,7 @@
  */
 import { GrapevineError } from "../errors.ts";
 import type { RawHeaders, ResponseHead } from "../http/message.ts";
+import { grpcStatusIn } from "../http2/grpc.ts";
 import type { AttemptRecord, Draft } from "../record.ts";
 import type { Timer } from "../seams.ts";
 import type { Stream } from "../stream/stream.ts";
@@ -60,6 +61,7 @@ export class Attempt {
   answered(head: ResponseHead, offsetMs: number, now: Millis): void {
     this.row.headMs = offsetMs;
     this.row.status = head.status;
+    if (head.headers.length > 0) this.row.grpcStatus = grpcStatusIn(head.headers);
     if (this.target === undefined) return;
     const { breaker, latency } = this.target;
     this.#hear(now);
@@ -72,8 +74,9 @@ export class Attempt {
   }
 
   ended(trailers: RawHeaders, offsetMs: number, now: Millis): void {
-    if (!this.#over(offsetMs, "answered", now) || this.#isJudged) return;
-    this.#judge(this.#policies.judgeTrailers(trailers), now);
+    if (!this.#over(offsetMs, "answered", now)) return;
+    if (trailers.length > 0) this.row.grpcStatus = grpcStatusIn(trailers);
+    if (!this.#isJudged) this.#judge(this.#policies.judgeTrailers(trailers), now);
   }
 
   failed(error: GrapevineError, offsetMs: number, now: Millis): void {

@@ -48,6 +48,7 @@ export function draftRecord(
   record.preference = record.candidates = record.attempts = NONE;
   record.viewVersion = record.ringVersion = record.retryTokens = record.durationMs = 0;
   record.requestBytes = record.responseBytes = record.status = 0;
+  record.grpcStatus = null;
   record.outcome = "failed";
   return record;
 }
@@ -70,7 +71,7 @@ export function draftAttempt(
   row.reason = choice?.reason ?? "outside";
   row.startMs = startMs;
   row.breaker = "";
-  row.headMs = row.endMs = null;
+  row.headMs = row.endMs = row.grpcStatus = null;
   row.outcome = "running";
   row.status = 0;
   return rows;
@@ -109,6 +110,7 @@ function blankRecord(): Draft<DecisionRecord> {
     headMs: null,
     outcome: "failed",
     status: 0,
+    grpcStatus: null,
     error: null,
     errorMessage: null,
     executed: null,
@@ -129,6 +131,7 @@ function blankAttempt(): Draft<AttemptRecord> {
     endMs: null,
     outcome: "running",
     status: 0,
+    grpcStatus: null,
     error: null,
     errorMessage: null,
     executed: null,

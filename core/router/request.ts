@@ -12,7 +12,12 @@ import { isIdempotent, isSafe } from "../http/idempotence.ts";
 import { judgeResponse } from "../http/judge.ts";
 import { type RawHeaders, type ResponseHead, SWITCHING_PROTOCOLS } from "../http/message.ts";
 import { NO_FIELDS } from "../http/syntax.ts";
-import { grpcStatusFields } from "../http2/grpc.ts";
+import {
+  grpcStatusFields,
+  grpcStatusOf,
+  grpcStatusOfCancel,
+  grpcStatusOfHttp,
+} from "../http2/grpc.ts";
 import { RESPONSE_HEAD_IDLE_MS, RESPONSE_HEAD_SLACK_MS } from "../limits.ts";
 import { decodeError } from "../link/failures.ts";
 import type { CarrierWaiter } from "../link/peer-record.ts";
@@ -732,6 +737,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     this.#timer?.cancel();
     this.#deadlineTimer?.cancel();
     this.#stopWaiting();
+    if (this.#isPatient) record.grpcStatus = this.#grpcStatus(error, now);
     this.#leave();
     this.#dropRival();
     this.#dropReplaced();
@@ -747,6 +753,15 @@ export class Request implements StreamEnd, CarrierWaiter {
     }
     this.#outgoing.release();
     this.#home.onFinished(this, record);
+  }
+
+  /** The status with which a gRPC call ends for its caller. */
+  #grpcStatus(error: GrapevineError | undefined, now: Millis): number | null {
+    if (error === undefined) {
+      return this.#attempt?.row.grpcStatus ?? grpcStatusOfHttp(this.#record.status);
+    }
+    if (error.short !== "canceled") return grpcStatusOf(error);
+    return grpcStatusOfCancel(now - this.#startedAt, this.#front.deadlineLeftMs);
   }
 
   /** For an attempt that does not need its link any more. */

@@ -48,6 +48,7 @@ describe("explain", () => {
         endMs: 12,
         outcome: "answered",
         status: 200,
+        grpcStatus: null,
         error: null,
         errorMessage: null,
         executed: null,
@@ -60,11 +61,19 @@ describe("explain", () => {
     headMs: 5,
     outcome: "answered",
     status: 200,
+    grpcStatus: null,
     error: null,
     errorMessage: null,
     executed: null,
   };
   const typed = record as unknown as DecisionRecord;
+
+  it("shows the status of a gRPC call instead of the 200 that carries it", () => {
+    const attempts = typed.attempts.map((attempt) => ({ ...attempt, grpcStatus: 13 }));
+    const text = explainRecord({ ...typed, grpcStatus: 13, attempts }, (_style, plain) => plain);
+    expect(text).toContain("answered gRPC INTERNAL in ");
+    expect(text).toMatch(/answered +gRPC INTERNAL\n/);
+  });
 
   it("shows how a request was routed", async () => {
     await using agent = await FakeAgent.start({

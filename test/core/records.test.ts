@@ -81,6 +81,7 @@ describe("Records", () => {
       notRetried: rare(null, "no budget"),
       outcome: rare("answered", "canceled"),
       error: rare(null, "overloaded"),
+      grpcStatus: fc.constantFrom(null, 0),
       headMs: perhaps(number),
     });
     const [retried, answered] = usual.attempts as [object, object];
@@ -90,6 +91,7 @@ describe("Records", () => {
       endMs: perhaps(number),
       headMs: perhaps(number),
       fault: rare(null, "a delay"),
+      grpcStatus: fc.constantFrom(null, 0),
     });
     const attempt = fc
       .tuple(varied(answered), rareInAttempt)

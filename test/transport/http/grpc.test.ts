@@ -176,6 +176,22 @@ describe("gRPC through the mesh", () => {
     await eventually(() => hanging === 0);
   });
 
+  it("records the status that the client got, whoever sent it", async () => {
+    const outcomes = [
+      await call("/test.Echo/unary", "in the trailers"),
+      await call("/test.Echo/unary", "fail"),
+      await call("/test.Echo/none", ""),
+      await call("/test.Echo/hang", "", 400),
+    ];
+    await eventually(() => rig.path.records.length === outcomes.length);
+    rig.targets.set("default/echo", { host: "127.0.0.1", port: 1 });
+    outcomes.push(await call("/test.Echo/unary", "x"));
+    const { records } = rig.path;
+    expect(outcomes.map(({ code }) => code)).toEqual([0, 9, 12, 4, 14]);
+    expect(records.map(({ grpcStatus }) => grpcStatus)).toEqual([0, 9, 12, 4, 14]);
+    expect(records.map(({ attempts }) => attempts[0]?.grpcStatus)).toEqual([0, 9, 12, null, null]);
+  });
+
   it("reports failures of the mesh as gRPC statuses", async () => {
     rig.targets.set("default/echo", { host: "127.0.0.1", port: 1 });
     const refused = await call("/test.Echo/unary", "x");
