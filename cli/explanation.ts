@@ -102,7 +102,7 @@ function attempts(rows: readonly AttemptRecord[], style: Style): string {
       { title: "HEAD", right: true, cell: ({ headMs }) => moment(headMs) },
       { title: "END", right: true, cell: ({ endMs }) => moment(endMs) },
       { title: "OUTCOME", cell: ({ outcome }) => stateCell(outcome) },
-      { title: "STATUS", right: true, cell: statusOf },
+      { title: "STATUS", right: true, cell: (attempt) => statusOf(attempt) },
       {
         title: "ERROR",
         cell: ({ error, errorMessage }) =>

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { explainRecord } from "../../cli/explanation.ts";
 import type { DecisionRecord } from "../../core/record.ts";
 import { FakeAgent, grapevine } from "./terminal.ts";
 
