@@ -3,9 +3,11 @@ import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
+import { isDeepStrictEqual } from "node:util";
 import type { PolicyChange } from "../agent/policies/administration.ts";
 import type { SecretReader } from "../agent/policies/changes.ts";
 import type { PolicyFile } from "../agent/policies/policy-file.ts";
+import { withReadKeys } from "../agent/policies/read-keys.ts";
 import { GrapevineError } from "../core/errors.ts";
 import { decodeFileText } from "../core/file-text.ts";
 import type { PolicyKey, PolicyObject } from "../core/policy.ts";
@@ -46,18 +48,49 @@ export const POLICY_FLAGS: readonly Flag[] = [
 const WARNINGS_MAX = 20;
 
 /** All objects of the files. Throws `policy_invalid` with every mistake, each on its own line. */
-export async function readPolicyFiles(call: Call): Promise<readonly PolicyObject[]> {
+export async function readPolicyFiles(
+  call: Call,
+  isDeletion = false,
+): Promise<readonly PolicyObject[]> {
   const { readPolicyText } = await import("../agent/policies/policy-file.ts");
   const paths = call.values.many("file").flatMap((path) => filesAt(call, path));
   if (paths.length === 0) throw usageError("--file FILE is missing");
   const files: PolicyFile[] = [];
   for (const path of paths) {
     const name = path === "-" ? "standard input" : path;
-    files.push(readPolicyText(await readText(call, path), name));
+    const file = readPolicyText(await readText(call, path), name, isDeletion);
+    if (file.objects.length + file.problems.length === 0) warn(call, `${name} has no objects`);
+    files.push(file);
   }
   const problems = files.flatMap((file) => file.problems);
+  if (!isDeletion) problems.push(...duplicatesIn(files, call.values.one("namespace")));
   if (problems.length > 0) throw new GrapevineError("policy_invalid", problems.join("\n"));
-  return files.flatMap((file) => file.objects);
+  return files.flatMap(({ objects, places }) =>
+    objects.map((input, at) => {
+      const { object, warning } = withReadKeys(input);
+      if (warning !== undefined && !isDeletion) warn(call, `${places[at]}: ${warning}`);
+      return object;
+    }),
+  );
+}
+
+function warn({ terminal }: Call, message: string): void {
+  terminal.err(`grapevine: warning: ${message}\n`);
+}
+
+/** Different objects of one name; only one of them could be in force. */
+function duplicatesIn(files: readonly PolicyFile[], fallback = "default"): readonly string[] {
+  const seen = new Map<string, { readonly object: PolicyObject; readonly place: unknown }>();
+  return files.flatMap(({ objects, places }) =>
+    objects.flatMap((object, at) => {
+      const { namespace = fallback, name } = object["metadata"] as Record<string, string>;
+      const title = `${object["kind"]} ${namespace}/${name}`;
+      const first = seen.get(title) ?? { object, place: places[at] };
+      seen.set(title, first);
+      if (isDeepStrictEqual(first.object, object)) return [];
+      return `${places[at]}: ${title} is defined differently at ${first.place}; rename or remove one`;
+    }),
+  );
 }
 
 function filesAt({ terminal }: Call, path: string): readonly string[] {

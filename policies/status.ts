@@ -9,6 +9,7 @@ import { type Condition, dated } from "./documents/condition.ts";
 import { EXTERNAL_HOST_KIND } from "./documents/external-hosts.ts";
 import { GATEWAY_GROUP } from "./documents/kinds.ts";
 import type { PolicyIndex } from "./documents/policy-index.ts";
+import { slipsOf } from "./documents/slips.ts";
 import { isInjectedFault } from "./drills/injection.ts";
 import { externalHostStatus } from "./egress/status.ts";
 import { attach, isGatewayRef, parentOf } from "./gateways/attachment.ts";
@@ -36,6 +37,10 @@ import { attachedStatus } from "./services/status.ts";
 const MESH_CONTROLLER = "grapevine.dev/mesh";
 /** Defaults that a Kubernetes cluster fills in. Clients compare them. */
 const PARENT_DEFAULTS = { group: GATEWAY_GROUP, kind: "Gateway" };
+const NO_PARENT: Fault = {
+  reason: "NoMatchingParent",
+  message: "parentRefs names no Service, Gateway or ListenerSet, so the route has no effect",
+};
 
 /** What a status depends on besides the documents. */
 export interface MeshFacts {
@@ -46,8 +51,28 @@ export interface MeshFacts {
   excludedFrom(secret: PolicyDocument): readonly string[];
 }
 
-/** Returns undefined for kinds without a status. */
+/** The status of the object's kind, with a condition for each slip in a stored object. */
 export function statusOf(
+  document: PolicyDocument,
+  documents: readonly PolicyDocument[],
+  index: PolicyIndex,
+  facts: MeshFacts,
+): Readonly<Record<string, unknown>> {
+  const status = statusOfKind(document, documents, index, facts) ?? {};
+  const { conditions = [], parents, ancestors } = status as Partial<Record<string, unknown[]>>;
+  const added = slipsOf(document.object).map(({ path, message }): Condition => {
+    const what = `${path.join(".")}: ${message}`;
+    return { type: "Unambiguous", status: "False", reason: "AmbiguousField", message: what };
+  });
+  if (conditions.length + ((parents ?? ancestors)?.length ?? 0) === 0) {
+    added.push(verdict(parents === undefined ? undefined : NO_PARENT));
+  }
+  if (added.length === 0) return status;
+  return { ...status, conditions: [...conditions, ...added.map((each) => dated(each, document))] };
+}
+
+/** Returns undefined for kinds without conditions of their own. */
+function statusOfKind(
   document: PolicyDocument,
   documents: readonly PolicyDocument[],
   index: PolicyIndex,

@@ -27,12 +27,14 @@ import {
 import { hasEnded, withoutEnded } from "../../policies/documents/injected-faults.ts";
 import { faultsOf } from "../../policies/documents/kinds.ts";
 import { PolicyIndex } from "../../policies/documents/policy-index.ts";
+import { slipsOf } from "../../policies/documents/slips.ts";
 import { gatewayPorts } from "../../policies/gateways/gateway-routing.ts";
 import { CompiledRouting } from "../../policies/routes/routing.ts";
 import type { ServiceSpec } from "../../policies/routes/specs.ts";
 import { type MeshFacts, statusOf } from "../../policies/status.ts";
 import type { NodeIdentity } from "../../transport/identity/node-identity.ts";
 import type { StoredPolicy } from "../../transport/storage/contract.ts";
+import { faultOfUpdate } from "./broken-updates.ts";
 import {
   isSecret,
   type SecretReader,
@@ -143,7 +145,7 @@ export class PolicyAdministration {
       return {
         ...object,
         metadata: { ...metadata, generation, creationTimestamp },
-        status: statusOf(document, documents, index, facts) ?? {},
+        status: statusOf(document, documents, index, facts),
         ...(conflicts.length === 0 ? {} : { conflicts }),
       };
     });
@@ -281,6 +283,12 @@ export class PolicyAdministration {
       );
     }
     const [former] = withoutEnded(versions, wall());
+    const fault =
+      former?.object && statement.object && faultOfUpdate(former.object, statement.object);
+    if (fault) {
+      const remedy = "the version in force stays; correct the new one, or delete the object";
+      throw new GrapevineError("policy_invalid", `${titleOf(statement)}: ${fault}; ${remedy}`);
+    }
     const isNew = (former?.object ?? null) === null;
     const change = statement.object === null ? "deleted" : isNew ? "created" : "changed";
     return { key: statement, change };
@@ -386,7 +394,7 @@ function problemsOf(status: Status = {}): readonly string[] {
 function readObjects(inputs: readonly unknown[], namespace: string): readonly WantedPolicy[] {
   const objects = inputs.map(withoutNulls);
   const problems = objects.flatMap((object, at) =>
-    faultsOf(object).map((fault) => {
+    [...slipsOf(inputs[at]), ...faultsOf(object)].map((fault) => {
       return `${pathText(["objects", at, ...fault.path])}: ${describeFault(fault)}`;
     }),
   );

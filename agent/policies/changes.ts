@@ -4,6 +4,7 @@ import { permits } from "../../core/trust/certificate.ts";
 import type { NodeId } from "../../core/types.ts";
 import { keyOf } from "../../membership/policies/policy-store.ts";
 import { contentOf, keyOfObject } from "../../policies/documents/kinds.ts";
+import { withReadKeys } from "./read-keys.ts";
 import { sealSecret } from "./secrets.ts";
 
 export interface WantedPolicy {
@@ -27,7 +28,7 @@ export function wantedPolicies(
 ): readonly WantedPolicy[] {
   const wanted = objects.map((object) => {
     const key = keyOfObject(object, namespace);
-    return { key, object: contentOf(object, key) };
+    return { key, object: withReadKeys(contentOf(object, key)).object };
   });
   return [...new Map(wanted.map((each) => [keyOf(each.key), each])).values()];
 }

@@ -15,11 +15,14 @@ import {
 import type { PolicyObject } from "../../core/policy.ts";
 import { faultsOf } from "../../policies/documents/kinds.ts";
 import type { Path } from "../../policies/documents/schema.ts";
+import { slipsOf } from "../../policies/documents/slips.ts";
 import { explainYamlErrors, problemOfEncoding } from "../config/yaml-errors.ts";
 import { describeFault, pathText } from "./faults.ts";
 
 export interface PolicyFile {
   readonly objects: readonly PolicyObject[];
+  /** "FILE:LINE:COLUMN" of each object. */
+  readonly places: readonly string[];
   /** "FILE:LINE:COLUMN: ..." */
   readonly problems: readonly string[];
 }
@@ -27,16 +30,18 @@ export interface PolicyFile {
 type Document = ReturnType<typeof parseAllDocuments>[number];
 
 /** `name`: the file, for messages. Empty documents are skipped, and lists are taken apart. */
-export function readPolicyText(text: string, name: string): PolicyFile {
+export function readPolicyText(text: string, name: string, isDeletion = false): PolicyFile {
   const problem = problemOfEncoding(text);
-  if (problem !== "") return { objects: [], problems: [`${name}: ${problem}`] };
+  if (problem !== "") return { objects: [], places: [], problems: [`${name}: ${problem}`] };
   const lines = new LineCounter();
   const documents: readonly Document[] = parseAllDocuments(text, {
     lineCounter: lines,
     prettyErrors: false,
+    merge: true,
   });
   const problems: string[] = [];
   const objects: PolicyObject[] = [];
+  const places: string[] = [];
   const place = (offset: number) => {
     const { line, col } = lines.linePos(offset);
     return `${name}:${line}:${col}`;
@@ -46,22 +51,26 @@ export function readPolicyText(text: string, name: string): PolicyFile {
       problems.push(`${place(offset)}: ${message}`);
     }
     if (document.errors.length > 0) continue;
-    for (const { value, path } of itemsOf(document.toJS() as unknown)) {
-      const faults = faultsOf(value);
+    for (const { value: input, path } of itemsOf(document.toJS() as unknown)) {
+      const value = withoutNulls(input);
+      const faults = [...(isDeletion ? [] : slipsOf(input)), ...faultsOf(value)];
       for (const fault of faults) {
         const node = nodeAt(document, [...path, ...fault.path], fault.isName === true);
         const where = fault.path.length === 0 ? "" : `${pathText(fault.path)}: `;
         problems.push(`${place(node?.range?.[0] ?? 0)}: ${where}${describeFault(fault)}`);
       }
-      if (faults.length === 0) objects.push(value as PolicyObject);
+      if (faults.length > 0) continue;
+      objects.push(value as PolicyObject);
+      places.push(place(nodeAt(document, path, false)?.range?.[0] ?? 0));
     }
   }
-  return { objects, problems };
+  return { objects, places, problems };
 }
 
 function itemsOf(input: unknown): readonly { readonly value: unknown; readonly path: Path }[] {
   if (input === null || input === undefined) return [];
-  const value = withoutNulls(input) as { readonly kind?: unknown; readonly items?: unknown };
+  if (Array.isArray(input)) return input.map((value: unknown, at) => ({ value, path: [at] }));
+  const value = input as { readonly kind?: unknown; readonly items?: unknown };
   if (value.kind !== "List" || !Array.isArray(value.items)) return [{ value, path: [] }];
   return value.items.map((item: unknown, at) => ({ value: item, path: ["items", at] }));
 }

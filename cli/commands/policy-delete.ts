@@ -15,7 +15,7 @@ export const command: Command = {
   ],
   async run(call) {
     const [named] = call.positionals;
-    if (named === undefined) return changePolicies(call, await readPolicyFiles(call), true);
+    if (named === undefined) return changePolicies(call, await readPolicyFiles(call, true), true);
     if (call.values.has("file")) throw usageError("give either KIND/NAME or --file");
     const slash = named.indexOf("/");
     const name = named.slice(slash + 1);

@@ -53,11 +53,14 @@ function readRules(
     const everything = { from: undefined, methods: undefined, paths: undefined };
     if (faults.length > 0) return action === "deny" ? [{ ...known, ...everything }] : [];
     const { from, methods, paths } = item as Partial<Record<string, readonly string[] | null>>;
+    // An `allow` without conditions is what remains of a `from` whose entries were all removed.
+    const isBlank = [from, methods, paths].includes(null) || !(from ?? methods ?? paths);
+    if (action === "allow" && isBlank) return [];
     return [
       {
         ...known,
         from: from ?? undefined,
-        methods: methods?.map(compileWildcard),
+        methods: methods?.map(action === "deny" ? compileDeniedMethod : compileWildcard),
         paths: paths?.map(action === "deny" ? compileDeniedPath : compilePath),
       },
     ];
@@ -106,9 +109,14 @@ function compilePath(pattern: string): Condition {
   return (path) => fits(path) || fitsFolder(path);
 }
 
+function compileDeniedMethod(pattern: string): Condition {
+  const fits = compileWildcard(pattern.toUpperCase());
+  return (method) => fits(method.toUpperCase());
+}
+
 /** Many servers ignore case, or a slash at the end. */
 function compileDeniedPath(pattern: string): Condition {
-  const fits = compilePath(pattern.toLowerCase());
+  const fits = compilePath(pattern.toLowerCase().replace(/(?<=.)\/$/, ""));
   return (path) => {
     const lower = path.toLowerCase();
     return fits(lower) || (lower.endsWith("/") && fits(lower.slice(0, -1)));

@@ -1,5 +1,6 @@
 /** Determines which namespaces a Gateway or listener accepts. */
 import type { PolicyIndex } from "../documents/policy-index.ts";
+import { isSelective } from "../documents/slips.ts";
 
 export interface NamespaceRule {
   readonly from?: string;
@@ -24,7 +25,7 @@ export function admits(
 ): boolean {
   if (from === "All") return true;
   if (from === "Same") return namespace === home;
-  if (from !== "Selector") return false;
+  if (from !== "Selector" || !isSelective(selector)) return false;
   const metadata = index.find("Namespace", "", namespace)?.object["metadata"] as
     | { readonly labels?: Readonly<Record<string, string>> }
     | undefined;

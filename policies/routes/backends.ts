@@ -17,6 +17,7 @@ export function backendOf(ref: BackendObject, routeNamespace: string): Backend |
   const { group = "", kind = "Service", name, namespace = routeNamespace } = ref;
   const isExternal = group === EXPERIMENTAL_GROUP && kind === EXTERNAL_HOST_KIND;
   const port = ref.port ?? (isExternal ? HTTP_PORT : undefined);
-  if ((!isExternal && (group !== "" || kind !== "Service")) || port === undefined) return undefined;
+  if ((!isExternal && (!["", "core"].includes(group) || kind !== "Service")) || port === undefined)
+    return undefined;
   return { service: serviceKey(namespace, name), port };
 }

@@ -41,7 +41,9 @@ export function parentService(
   { group, kind, namespace, name }: ParentRef,
   routeNamespace: string,
 ): ServiceKey | undefined {
-  if (group !== "" || kind !== "Service") return undefined;
+  // A cluster fills in Gateway API's group if none is given, although that has no Services.
+  const isCore = [undefined, "", "core", GATEWAY_GROUP].includes(group);
+  if (!isCore || kind !== "Service") return undefined;
   return serviceKey(namespace ?? routeNamespace, name);
 }
 

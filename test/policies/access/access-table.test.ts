@@ -78,7 +78,7 @@ describe("AccessPolicy objects", () => {
   });
 
   it("cannot be bypassed by another spelling of a path", () => {
-    const guarded = accessPolicy({ deny: [{ paths: ["/admin/*"] }], allow: [{}] });
+    const guarded = accessPolicy({ deny: [{ paths: ["/admin/*"] }], allow: [{ from: ["*"] }] });
     const public_ = accessPolicy({ allow: [{ paths: ["/v1/*"] }] });
     const spellings = [
       "/%61dmin/x",
@@ -102,7 +102,7 @@ describe("AccessPolicy objects", () => {
   });
 
   it("refuse dot segments that servers resolve differently", () => {
-    const guarded = accessPolicy({ deny: [{ paths: ["/v1/admin/*"] }], allow: [{}] });
+    const guarded = accessPolicy({ deny: [{ paths: ["/v1/admin/*"] }], allow: [{ from: ["*"] }] });
     // Each of these is /v1/admin/x for some servers, such as those that use `new URL`.
     const spellings = [
       "/v1//../admin/x",
@@ -115,11 +115,14 @@ describe("AccessPolicy objects", () => {
       expect([path, judge([guarded], "a/b", `GET ${path}`)]).not.toContain("ok");
     }
     expect(judge([guarded], "a/b", "GET /v1/x/../orders")).toBe("ok");
-    expect(judge([accessPolicy({ allow: [{}] })], "a/b", "GET /v1//../x")).toBe("ok");
+    expect(judge([accessPolicy({ allow: [{ from: ["*"] }] })], "a/b", "GET /v1//../x")).toBe("ok");
   });
 
   it("deny a path in any case, and with a slash at its end", () => {
-    const guarded = accessPolicy({ deny: [{ paths: ["/Admin", "/v1/*"] }], allow: [{}] });
+    const guarded = accessPolicy({
+      deny: [{ paths: ["/Admin", "/v1/*"] }],
+      allow: [{ from: ["*"] }],
+    });
     for (const path of ["/Admin", "/admin", "/ADMIN/", "/V1/x"]) {
       expect([path, judge([guarded], "a/b", `GET ${path}`)]).not.toContain("ok");
     }
@@ -128,7 +131,7 @@ describe("AccessPolicy objects", () => {
   });
 
   it("take conditions that cannot be checked to refuse", () => {
-    const deny = accessPolicy({ deny: [{ paths: ["/admin"] }], allow: [{}] });
+    const deny = accessPolicy({ deny: [{ paths: ["/admin"] }], allow: [{ from: ["*"] }] });
     const allow = accessPolicy({ allow: [{ methods: ["read*"] }] });
     expect(judge([deny], "a/b", "tcp")).not.toBe("ok");
     expect(judge([deny], "a/b", "readAll")).not.toBe("ok");
@@ -170,7 +173,10 @@ describe("AccessPolicy objects", () => {
       targetRefs: fc.constantFrom(undefined, targetRefs, [{ name: "other" }]),
       dryRun: fc.boolean(),
       deny: fc.array(rule, { maxLength: 2 }),
-      allow: fc.array(rule, { maxLength: 3 }),
+      allow: fc.array(
+        rule.filter((each) => Object.keys(each).length > 0),
+        { maxLength: 3 },
+      ),
     });
     const caller = fc.constantFrom("a/x", "a/y", "b/y", "node:n1", "node:m");
     const request = fc.constantFrom("GET /", "POST /a", "PUT /a/b", "GET /ab", "GET /b/a");

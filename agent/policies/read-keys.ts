@@ -1,0 +1,34 @@
+/** Keeps the data of applications out of the mesh: of ConfigMaps and Secrets, it needs few keys. */
+import type { PolicyObject } from "../../core/policy.ts";
+import { isRecord } from "../../core/trust/fields.ts";
+
+const READ_KEYS = new Map([
+  ["ConfigMap", ["ca.crt"]],
+  ["Secret", ["tls.crt", "tls.key"]],
+]);
+
+/** Annotations are left out, too, because tools such as kubectl copy the whole object into one. */
+export function withReadKeys(input: PolicyObject): {
+  readonly object: PolicyObject;
+  readonly warning: string | undefined;
+} {
+  const read = READ_KEYS.get(String(input["kind"]));
+  if (read === undefined) return { object: input, warning: undefined };
+  const { binaryData, metadata, ...fields } = input;
+  const { annotations, ...kept } = metadata as PolicyObject;
+  const object: Record<string, unknown> = { ...fields, metadata: kept };
+  const leftOut = [...keysOf("binaryData", binaryData), ...keysOf("annotations", annotations)];
+  for (const field of ["data", "stringData"]) {
+    const data = input[field];
+    if (!isRecord(data)) continue;
+    const entries = Object.entries(data);
+    object[field] = Object.fromEntries(entries.filter(([key]) => read.includes(key)));
+    leftOut.push(...entries.flatMap(([key]) => (read.includes(key) ? [] : `${field}.${key}`)));
+  }
+  const warning = `KeysLeftOut: left out ${leftOut.join(", ")}; only ${read.join(" and ")} can be used`;
+  return { object, warning: leftOut.length === 0 ? undefined : warning };
+}
+
+function keysOf(field: string, map: unknown): readonly string[] {
+  return isRecord(map) ? Object.keys(map).map((key) => `${field}.${key}`) : [];
+}

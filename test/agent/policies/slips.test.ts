@@ -1,0 +1,72 @@
+import { afterEach, expect, it } from "vitest";
+import { readPolicyText } from "../../../agent/policies/policy-file.ts";
+import { judgeSupposed } from "../../../policies/access/supposed-call.ts";
+import { EXAMPLE_CERT, EXAMPLE_KEY } from "../../integration/example-certificate.ts";
+import { accessPolicy } from "../../policies/access/fixture.ts";
+import { gateway, listener, statusFor } from "../../policies/gateways/fixture.ts";
+import { at, backend, route, routing, to } from "../../policies/routes/fixture.ts";
+import { createFakeNode } from "../api/fake-node.ts";
+
+const { node, close } = createFakeNode();
+afterEach(close);
+const core = (kind: string, fields: object) => {
+  return { apiVersion: "v1", kind, metadata: { name: "a" }, ...fields };
+};
+const namespaces = { from: "Selector", selector: { matchLabel: { team: "a" } } };
+
+it.each([
+  ["allow[0].from", accessPolicy({ allow: [{ from: null }] })],
+  ["allow[0]", accessPolicy({ allow: [{}] })],
+  ["targetRefs", accessPolicy({ targetRefs: null })],
+  ["rules[0].matches[0].headers", route([{ matches: [{ ...at("/"), headers: null }] }])],
+  ["rules[0].matches", route([{ matches: [] }])],
+  [
+    "listeners[0].allowedRoutes.namespaces",
+    gateway(listener("a", { allowedRoutes: { namespaces } })),
+  ],
+])("refuses a slip at %s", async (path, { object }) => {
+  expect(readPolicyText(JSON.stringify([object]), "f").problems.join()).toContain(`spec.${path}: `);
+  await expect(node.policies.apply([object])).rejects.toThrow(`spec.${path}: `);
+});
+
+it.each([
+  { allow: [{}] },
+  { deny: [{ methods: ["delete"] }], allow: [{ from: ["*"] }] },
+  { deny: [{ paths: ["/admin/"] }], allow: [{ from: ["*"] }] },
+])("reads the stored %j strictly", (spec) => {
+  const call = { from: "a/b", service: "shop/orders", method: "DELETE", target: "/admin" };
+  expect(judgeSupposed([accessPolicy(spec).object], call).isAdmitted).toBe(false);
+});
+
+it("flags a stored slip", () => {
+  expect(statusFor(accessPolicy({ allow: [{}] })).conditions[0]?.reason).toBe("AmbiguousField");
+});
+
+it.each([{}, { group: "core" }])("attaches a route to a Service with %j", (group) => {
+  const document = route([]);
+  const spec = {
+    parentRefs: [{ ...group, kind: "Service", name: "orders" }],
+    rules: [to("v2", group)],
+  };
+  expect(backend(routing({ ...document, object: { ...document.object, spec } }), "/")).toBe(
+    "shop/v2",
+  );
+});
+
+it("replicates only ca.crt of a ConfigMap, and keeps it against a broken update", async () => {
+  const metadata = { name: "a", annotations: { copy: "hunter2" } };
+  const data = { "ca.crt": EXAMPLE_CERT, password: "hunter2" };
+  await node.policies.apply([core("ConfigMap", { metadata, data, binaryData: { b: "hunter2" } })]);
+  const broken = core("ConfigMap", { data: { "ca.crt": "x" } });
+  await expect(node.policies.apply([broken])).rejects.toThrow("ca.crt is not a certificate");
+  const shown = JSON.stringify(node.policies.list());
+  expect(shown).toContain("BEGIN CERTIFICATE");
+  expect(shown).not.toContain("hunter2");
+});
+
+it("keeps a Secret against an update with a wrong key", async () => {
+  const secret = (key: string) =>
+    core("Secret", { stringData: { "tls.crt": EXAMPLE_CERT, "tls.key": key } });
+  await node.policies.apply([secret(EXAMPLE_KEY)]);
+  await expect(node.policies.apply([secret("x")])).rejects.toThrow("the version in force stays");
+});
