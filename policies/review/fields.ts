@@ -1,0 +1,26 @@
+/** Selects fields of an object, whatever their types: stored objects may have any shape. */
+import { isRecord } from "../../core/trust/fields.ts";
+import { isAbsent, type Path } from "../documents/schema.ts";
+
+export interface Field {
+  readonly path: Path;
+  readonly value: unknown;
+}
+
+/** `pattern`: names separated by dots, with `*` for every item of a list. Skips absent fields. */
+export function fieldsAt(value: unknown, pattern: string, path: Path = []): readonly Field[] {
+  let fields: readonly Field[] = [{ path, value }];
+  for (const step of pattern.split(".")) fields = fields.flatMap((each) => childrenOf(each, step));
+  return fields;
+}
+
+function childrenOf({ path, value }: Field, step: string): readonly Field[] {
+  if (step === "*") {
+    const items: readonly unknown[] = Array.isArray(value) ? value : [];
+    return items.flatMap((item, at) =>
+      isAbsent(item) ? [] : { path: [...path, at], value: item },
+    );
+  }
+  const child = isRecord(value) ? value[step] : undefined;
+  return isAbsent(child) ? [] : [{ path: [...path, step], value: child }];
+}

@@ -1,0 +1,11 @@
+/** What a review finds in an object. */
+import type { Fault, Path } from "../documents/schema.ts";
+
+export interface Finding extends Fault {
+  /** An error refuses a new object. Stored objects stay in force, and their status shows both. */
+  readonly severity: "error" | "warning";
+}
+
+export function warning(path: Path, message: string): Finding {
+  return { severity: "warning", path, message };
+}
