@@ -26,6 +26,17 @@ export const TRACEPARENT_BYTES = 55;
 const HEX = new Int8Array(256).fill(-1);
 for (let digit = 0; digit < 16; digit += 1) HEX["0123456789abcdef".charCodeAt(digit)] = digit;
 
+/** What an agent does with the trace fields of requests, besides starting traces. */
+export interface Propagation {
+  /** The agent exports a span for each request, which the next hop must name as its parent. */
+  readonly isExporting: boolean;
+  /** The agent's sampler also decides for traces that began elsewhere. */
+  readonly overridesParent: boolean;
+  /** Forms of B3 that requests get even if their clients did not send them. */
+  readonly addsB3Single: boolean;
+  readonly addsB3Multi: boolean;
+}
+
 /** 16 hexadecimal digits. */
 export function createRequestId(random: Random): string {
   writeHex32(random.word(), writeHex32(random.word(), ID));
@@ -71,6 +82,11 @@ function readHex32(first: number): number {
     value = (value << 4) | (HEX[memory[at] as number] as number);
   }
   return value;
+}
+
+/** Whether a ratio sampler takes the trace with this id of 32 digits, by the rule of `writeTraceparent`. */
+export function isWithinShare(traceId: string, sampledShare: number): boolean {
+  return Number.parseInt(traceId.slice(16, 24), 16) < sampledShare * 2 ** 32;
 }
 
 /** Half of a request id: its first eight digits, or those after them. */

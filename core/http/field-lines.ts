@@ -108,7 +108,7 @@ export function judgeFields(
 function resetFields(): void {
   head.length = -1;
   head.isChunked = head.takesTrailers = head.expectsContinue = false;
-  head.isGrpc = head.isForwarded = head.isOfPage = head.announcesTrailers = false;
+  head.isGrpc = head.isForwarded = head.isOfPage = head.announcesTrailers = head.hasB3 = false;
   head.upgrade = head.upgradeEnd = head.traceparent = 0;
   head.credentials = 0;
   head.key = head.keyEnd = head.keepAlive = head.keepAliveEnd = 0;
@@ -142,6 +142,7 @@ function badEnd(at: number): number {
 function takeField(line: number, colon: number, stop: number, start: number, end: number): number {
   switch (colon - line) {
     case 2:
+      head.hasB3 ||= isName(line, B3);
       return isName(line, TE) ? takeTe(colon, stop, start, end) : end;
     case 4:
       return isName(line, HOST) ? takeHost(colon, stop, start, end) : end;
@@ -154,6 +155,7 @@ function takeField(line: number, colon: number, stop: number, start: number, end
       return isName(line, UPGRADE) ? takeUpgrade(colon, stop, end) : end;
     case 10:
       if (isName(line, CONNECTION)) return takeConnection(colon, stop, start);
+      head.hasB3 ||= isName(line, X_B3);
       if (!isName(line, KEEP_ALIVE)) return takeOwn(line, colon, stop, start, end);
       head.keepAlive = skipBlanks(colon + 1);
       head.keepAliveEnd = stop;
@@ -162,6 +164,7 @@ function takeField(line: number, colon: number, stop: number, start: number, end
       if (isName(line, TRACEPARENT)) return takeTraceparent(colon, stop, start, end);
       return takeOwn(line, colon, stop, start, end);
     case 12:
+      head.hasB3 ||= isName(line, X_B3);
       head.isGrpc ||= isName(line, CONTENT_TYPE) && isName(skipBlanks(colon + 1), GRPC);
       return takeOwn(line, colon, stop, start, end);
     case 14:
@@ -199,6 +202,8 @@ const CONNECTION = latin1("connection");
 const KEEP_ALIVE = latin1("keep-alive");
 const CLOSE = latin1("close");
 const TRACEPARENT = latin1("traceparent");
+const B3 = latin1("b3");
+const X_B3 = latin1("x-b3-");
 const CONTENT_LENGTH = latin1("content-length");
 const PROXY_CONNECTION = latin1("proxy-connection");
 const TRANSFER_ENCODING = latin1("transfer-encoding");

@@ -57,6 +57,8 @@ export const head = {
   isOfPage: false,
   /** The value of a well-formed traceparent field. */
   traceparent: 0,
+  /** There is a b3, X-B3-TraceId, X-B3-Sampled or X-B3-Flags field. */
+  hasB3: false,
   /** The value of Proxy-Authorization. */
   credentials: 0,
   credentialsEnd: 0,

@@ -38,6 +38,15 @@ export function findField(name: string, first: number, end: number): string | un
   return found;
 }
 
+/** The offset of the value of the first field with this name; 0 without one. */
+export function offsetOfField(name: string): number {
+  for (let at = section.start; at < head.end; at = findLineEnd(at, head.end) + 2) {
+    const colon = at + name.length;
+    if (memory[colon] === COLON && isNamed(at, name)) return skipBlanks(colon + 1);
+  }
+  return 0;
+}
+
 /** Names are case-insensitive. */
 function isNamed(at: number, name: string): boolean {
   for (let index = 0; index < name.length; index += 1) {
