@@ -16,6 +16,7 @@ interface Bench {
 const BENCHES: Readonly<Record<string, () => Promise<Bench>>> = {
   http: () => import("./http/bench.ts"),
   grpc: () => import("./grpc/bench.ts"),
+  spans: () => import("./spans/bench.ts"),
   allocation: () => import("./allocation/bench.ts"),
   download: () => import("./download/bench.ts"),
   limits: () => import("./limits/bench.ts"),

@@ -1,6 +1,7 @@
 /** The configuration of an agent, merged from flags, variables, the file and defaults. */
 
 import type { AddressBlock } from "../../core/dns/address-block.ts";
+import type { Propagation } from "../../core/trace.ts";
 import type { HostPort } from "../../transport/addresses.ts";
 import type { Registration } from "../registrations/registration.ts";
 import type { ConfigSource } from "./load.ts";
@@ -59,6 +60,7 @@ export interface AgentConfig {
   readonly logLevel: LogLevel;
   /** Share of new traces that are marked as sampled, from 0 to 1. */
   readonly sampledShare: number;
+  readonly propagation: Propagation;
   /** Undefined if no telemetry is sent. */
   readonly otlp: OtlpSettings | undefined;
   /** Allows exec checks over the local API; those in the file are always allowed. */

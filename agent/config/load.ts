@@ -20,7 +20,6 @@ import { FILE_PATH } from "./formats.ts";
 import { type FlagValues, fromFlags, fromVariables, type Given } from "./given.ts";
 import { readOtlp } from "./otlp.ts";
 import { defaultDataDir, defaultSocketPath, type HostFacts } from "./paths.ts";
-import { readSampler } from "./sampler.ts";
 import { SETTINGS, type SettingKey, type SettingValue } from "./settings.ts";
 import { InvalidValue } from "./values.ts";
 import { type ConfigFile, readConfigFile } from "./yaml-file.ts";
@@ -62,7 +61,7 @@ export function loadConfig(source: ConfigSource): LoadedConfig {
   const config = build(merged, file, source);
   if (merged.problems.length > 0) throw new InvalidConfig(merged.problems);
   if (config === undefined) throw identityMissing();
-  const telemetry = [...readSampler(source.env).warnings, ...readOtlp(source.env).warnings];
+  const telemetry = readOtlp(source.env).warnings;
   const notes = [...useless(config, merged), ...warnOfTemporaryState(merged, config, source.host)];
   return { config, warnings: [...variables.warnings, ...telemetry, ...notes] };
 }
@@ -145,6 +144,7 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
   const dev = merged.get("dev") === true;
   const given = merged.get("name");
   const anywhere = dev ? "127.0.0.1" : "0.0.0.0";
+  const telemetry = readOtlp(env);
   const config: Omit<AgentConfig, "trust"> = {
     name: given ?? defaultName(),
     nameGiven: given !== undefined,
@@ -172,8 +172,9 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
     dataLoop: merged.get("dataLoop") ?? "auto",
     dataThreads: merged.get("dataThreads") ?? "auto",
     logLevel: merged.get("logLevel") ?? "info",
-    sampledShare: readSampler(env).share,
-    otlp: readOtlp(env).settings,
+    sampledShare: telemetry.sampledShare,
+    propagation: telemetry.propagation,
+    otlp: telemetry.settings,
     enableExecChecks: merged.get("enableExecChecks") === true,
     services: file.services,
     json: flags["json"] === true,

@@ -45,8 +45,8 @@ export const OTHER_VARIABLES: Readonly<Record<string, OtherVariable>> = {
   },
   OTEL_EXPORTER_OTLP_ENDPOINT: {
     summary:
-      "where the agent sends traces, metrics and logs; OpenTelemetry's other variables of this name, " +
-      "`OTEL_{TRACES,METRICS,LOGS}_EXPORTER=none` and `OTEL_METRIC_EXPORT_INTERVAL` count as well",
+      "where the agent sends traces, metrics and logs; [opentelemetry.md](opentelemetry.md#variables) lists " +
+      "the other variables of OpenTelemetry",
     type: "URL of a collector's HTTP port",
     fallback: "nothing is sent",
     example: "http://otel-collector:4318",

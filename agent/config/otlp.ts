@@ -1,109 +1,184 @@
 /**
- * Where telemetry is sent, from OpenTelemetry's own variables. By default it goes over HTTP as JSON, which
- * every collector accepts on the port of HTTP. As OpenTelemetry specifies, an invalid value is ignored with
- * a warning.
+ * What an agent exports and propagates, from OpenTelemetry's own variables. Each variable that begins with
+ * OTEL_ has its effect or earns a warning.
  */
+import type { Propagation } from "../../core/trace.ts";
+import { OtelVariables } from "./otel-variables.ts";
+import { type OtlpEndpoint, readEndpoint } from "./otlp-endpoint.ts";
 import type { Environment } from "./paths.ts";
+import { readSampler } from "./sampler.ts";
 
-const PROTOCOLS = ["http/json", "http/protobuf", "grpc"] as const;
-export type OtlpProtocol = (typeof PROTOCOLS)[number];
+export interface Batching {
+  /** How long a batch that is not full waits for more. */
+  readonly delayMs: number;
+  readonly queueMax: number;
+  readonly batchMax: number;
+}
 
-export interface OtlpEndpoint {
-  readonly url: string;
-  readonly protocol: OtlpProtocol;
+export interface AttributeLimits {
+  readonly countMax: number;
+  readonly valueCharsMax: number;
+}
+
+/** For spans and log records. */
+export interface BatchedExport extends OtlpEndpoint {
+  readonly batching: Batching;
+  readonly limits: AttributeLimits;
+}
+
+export interface TraceExport extends BatchedExport {
+  /** HTTP methods that spans name; all others are "_OTHER". */
+  readonly knownMethods: readonly string[];
+  /** gRPC spans also have the attributes of the conventions up to version 1.37. */
+  readonly hasOldRpcAttributes: boolean;
+}
+
+export interface MetricExport extends OtlpEndpoint {
+  readonly intervalMs: number;
 }
 
 export interface OtlpSettings {
   /** Undefined: not sent. */
-  readonly traces: OtlpEndpoint | undefined;
-  readonly metrics: OtlpEndpoint | undefined;
-  readonly logs: OtlpEndpoint | undefined;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly metricIntervalMs: number;
+  readonly traces: TraceExport | undefined;
+  readonly metrics: MetricExport | undefined;
+  readonly logs: BatchedExport | undefined;
+  /** Attributes that replace or extend the agent's own. */
+  readonly resource: Readonly<Record<string, string>>;
 }
 
 export interface OtlpReading {
   /** Undefined if nothing is sent. */
   readonly settings: OtlpSettings | undefined;
+  /** Of new traces, from 0 to 1. */
+  readonly sampledShare: number;
+  readonly propagation: Propagation;
   readonly warnings: readonly string[];
 }
 
+/** More than a second of the busiest agent's requests: an SDK's 2,048 would last a tenth of a second. */
+const QUEUED_SPANS_MAX = 32_768;
+const QUEUED_LOGS_MAX = 2_048;
+const BATCH_MAX = 512;
+const BATCH_DELAY_MS = 1_000;
+const ATTRIBUTES_MAX = 128;
 const METRIC_INTERVAL_MS = 60_000;
-const METRIC_INTERVAL_MS_MIN = 1_000;
+const METRIC_INTERVAL_MS_MIN = 100;
+const METHODS = "CONNECT DELETE GET HEAD OPTIONS PATCH POST PUT QUERY TRACE".split(" ");
+/** Why a variable that nothing has read has no effect; the first match counts. */
+const REASONS: readonly (readonly [RegExp, string])[] = [
+  [/_OTLP_(?:\w+_)?INSECURE$/, "it applies only to a gRPC endpoint without a scheme"],
+  [/_OTLP_(?:\w+_)?(?:CERTIFICATE|CLIENT_KEY)$/, "it applies only to an https:// endpoint"],
+  [/^OTEL_(?:SPAN_)?(?:EVENT|LINK)_/, "the agent's spans have no events or links"],
+  [/^OTEL_LOG_LEVEL$/, "use --log-level"],
+  [/^OTEL_(?:EXPERIMENTAL_)?CONFIG_FILE$/, "the agent reads only OpenTelemetry's variables"],
+  [/^OTEL_EXPORTER_(?!OTLP_)/, "the agent exports only by OTLP"],
+];
 
 export function readOtlp(env: Environment): OtlpReading {
-  const warnings: string[] = [];
-  if (env["OTEL_SDK_DISABLED"]?.toLowerCase() === "true") return { settings: undefined, warnings };
-  const warn = (warning: string) => {
-    if (!warnings.includes(warning)) warnings.push(warning);
+  const variables = new OtelVariables(env);
+  const isDisabled = variables.boolean("OTEL_SDK_DISABLED");
+  const settings = isDisabled ? undefined : readSettings(variables);
+  const { share, isParentBased } = readSampler(variables);
+  const propagators = readPropagators(variables);
+  const propagation: Propagation = {
+    isExporting: settings?.traces !== undefined,
+    overridesParent: !isParentBased,
+    addsB3Single: propagators.includes("b3"),
+    addsB3Multi: propagators.includes("b3multi"),
   };
-  const endpointOf = (signal: string, path: string): OtlpEndpoint | undefined => {
-    const exporter = env[`OTEL_${signal}_EXPORTER`] ?? "otlp";
-    if (exporter === "none") return undefined;
-    const own = `OTEL_EXPORTER_OTLP_${signal}_ENDPOINT`;
-    const given = env[own] || undefined;
-    const base = env["OTEL_EXPORTER_OTLP_ENDPOINT"] || undefined;
-    if (given === undefined && base === undefined) return undefined;
-    const name = given === undefined ? "OTEL_EXPORTER_OTLP_ENDPOINT" : own;
-    const protocol = readProtocol(env, signal, warn);
-    const whole = protocol === "grpc" ? base : `${base?.replace(/\/+$/, "")}/v1/${path}`;
-    const url = URL.parse(given ?? whole ?? "");
-    if (url !== null && /^https?:$/.test(url.protocol)) return { url: url.href, protocol };
-    warn(`${name}: "${given ?? base}" is not an http:// or https:// URL; it is ignored`);
-    return undefined;
+  // Whoever disables the export expects its settings to have no effect.
+  for (const name of isDisabled ? [] : variables.unread) {
+    variables.warn(name, `has no effect: ${reasonFor(name, settings)}`);
+  }
+  return { settings, sampledShare: share, propagation, warnings: variables.warnings };
+}
+
+function reasonFor(name: string, settings: OtlpSettings | undefined): string {
+  if (settings === undefined) return "nothing is exported; see OTEL_EXPORTER_OTLP_ENDPOINT";
+  const reason = REASONS.find(([pattern]) => pattern.test(name))?.[1];
+  return reason ?? "the agent does not support it, or does not export its signal";
+}
+
+function readSettings(variables: OtelVariables): OtlpSettings | undefined {
+  const traces = readTraces(variables);
+  const metrics = readMetrics(variables);
+  const logEndpoint = readEndpoint(variables, "logs");
+  const logs =
+    logEndpoint && readBatched(variables, logEndpoint, "BLRP", "LOGRECORD", QUEUED_LOGS_MAX);
+  if (traces === undefined && metrics === undefined && logs === undefined) return undefined;
+  const resource = Object.fromEntries(variables.pairs("OTEL_RESOURCE_ATTRIBUTES"));
+  const name = variables.text("OTEL_SERVICE_NAME");
+  if (name !== undefined) resource["service.name"] = name;
+  return { traces, metrics, logs, resource };
+}
+
+function readTraces(variables: OtelVariables): TraceExport | undefined {
+  const endpoint = readEndpoint(variables, "traces");
+  if (endpoint === undefined) return undefined;
+  const methods = variables.list("OTEL_INSTRUMENTATION_HTTP_KNOWN_METHODS");
+  const optIns = variables.choices("OTEL_SEMCONV_STABILITY_OPT_IN", ["http", "rpc", "rpc/dup"]);
+  return {
+    ...readBatched(variables, endpoint, "BSP", "SPAN", QUEUED_SPANS_MAX),
+    knownMethods: methods.length > 0 ? methods : METHODS,
+    hasOldRpcAttributes: optIns.includes("rpc/dup") || !optIns.includes("rpc"),
   };
-  const traces = endpointOf("TRACES", "traces");
-  const metrics = endpointOf("METRICS", "metrics");
-  const logs = endpointOf("LOGS", "logs");
-  if (traces === undefined && metrics === undefined && logs === undefined) {
-    return { settings: undefined, warnings };
+}
+
+function readMetrics(variables: OtelVariables): MetricExport | undefined {
+  const endpoint = readEndpoint(variables, "metrics");
+  if (endpoint === undefined) return undefined;
+  // Each of these has one value that describes what the agent does; any other earns a warning.
+  variables.choice("OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE", ["cumulative"]);
+  variables.choice("OTEL_EXPORTER_OTLP_METRICS_DEFAULT_HISTOGRAM_AGGREGATION", [
+    "explicit_bucket_histogram",
+  ]);
+  variables.choice("OTEL_METRICS_EXEMPLAR_FILTER", ["always_off"]);
+  const intervalMs = variables.integer("OTEL_METRIC_EXPORT_INTERVAL", METRIC_INTERVAL_MS_MIN);
+  return {
+    ...limitedBy(variables.timeoutMs("OTEL_METRIC_EXPORT_TIMEOUT"), endpoint),
+    intervalMs: intervalMs ?? METRIC_INTERVAL_MS,
+  };
+}
+
+function readBatched(
+  variables: OtelVariables,
+  endpoint: OtlpEndpoint,
+  processor: "BSP" | "BLRP",
+  item: "SPAN" | "LOGRECORD",
+  defaultQueueMax: number,
+): BatchedExport {
+  const queueMax = variables.integer(`OTEL_${processor}_MAX_QUEUE_SIZE`, 1) ?? defaultQueueMax;
+  const batchName = `OTEL_${processor}_MAX_EXPORT_BATCH_SIZE`;
+  const batchMax = variables.integer(batchName, 1);
+  if (batchMax !== undefined && batchMax > queueMax) {
+    variables.warn(batchName, `${batchMax} is more than the queue holds; ${queueMax} is used`);
   }
-  const headers = readHeaders(env["OTEL_EXPORTER_OTLP_HEADERS"] ?? "");
-  const metricIntervalMs = readInterval(env["OTEL_METRIC_EXPORT_INTERVAL"] ?? "", warnings);
-  return { settings: { traces, metrics, logs, headers, metricIntervalMs }, warnings };
+  const limitOf = (what: string) =>
+    variables.integer(variables.first(`OTEL_${item}_${what}_LIMIT`, `OTEL_${what}_LIMIT`));
+  return {
+    ...limitedBy(variables.timeoutMs(`OTEL_${processor}_EXPORT_TIMEOUT`), endpoint),
+    batching: {
+      delayMs: variables.integer(`OTEL_${processor}_SCHEDULE_DELAY`) ?? BATCH_DELAY_MS,
+      queueMax,
+      batchMax: Math.min(batchMax ?? BATCH_MAX, queueMax),
+    },
+    limits: {
+      countMax: limitOf("ATTRIBUTE_COUNT") ?? ATTRIBUTES_MAX,
+      valueCharsMax: limitOf("ATTRIBUTE_VALUE_LENGTH") ?? Number.POSITIVE_INFINITY,
+    },
+  };
 }
 
-function readProtocol(
-  env: Environment,
-  signal: string,
-  warn: (text: string) => void,
-): OtlpProtocol {
-  const own = `OTEL_EXPORTER_OTLP_${signal}_PROTOCOL`;
-  const name = env[own] ? own : "OTEL_EXPORTER_OTLP_PROTOCOL";
-  const given = env[name] || PROTOCOLS[0];
-  const known = PROTOCOLS.find((protocol) => protocol === given);
-  if (known === undefined) {
-    warn(`${name}: "${given}" is none of ${PROTOCOLS.join(", ")}; it is ignored`);
+/** A processor and its exporter each have a timeout for the same call. */
+function limitedBy(timeoutMs: number | undefined, endpoint: OtlpEndpoint): OtlpEndpoint {
+  return { ...endpoint, timeoutMs: Math.min(endpoint.timeoutMs, timeoutMs ?? endpoint.timeoutMs) };
+}
+
+function readPropagators(variables: OtelVariables): readonly string[] {
+  const name = "OTEL_PROPAGATORS";
+  const given = variables.choices(name, ["tracecontext", "baggage", "b3", "b3multi", "none"]);
+  if (given.length > 0 && !given.includes("tracecontext")) {
+    variables.warn(name, "requests get a traceparent all the same, because retries depend on it");
   }
-  return known ?? PROTOCOLS[0];
-}
-
-/** "api-key=secret,other=a%20b" */
-function readHeaders(text: string): Record<string, string> {
-  const pairs = text.split(",").flatMap((pair) => {
-    const at = pair.indexOf("=");
-    if (at <= 0) return [];
-    return [[pair.slice(0, at).trim(), decoded(pair.slice(at + 1).trim())] as const];
-  });
-  return Object.fromEntries(pairs);
-}
-
-/** Percent-encoded text; malformed sequences are kept as they are. */
-export function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
-}
-
-function readInterval(text: string, warnings: string[]): number {
-  if (text === "") return METRIC_INTERVAL_MS;
-  const ms = Number(text);
-  if (ms >= METRIC_INTERVAL_MS_MIN) return ms;
-  warnings.push(
-    `OTEL_METRIC_EXPORT_INTERVAL: "${text}" is not a number of at least ${METRIC_INTERVAL_MS_MIN} ms; ` +
-      "it is ignored",
-  );
-  return METRIC_INTERVAL_MS;
+  return given;
 }

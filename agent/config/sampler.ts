@@ -1,37 +1,33 @@
-/**
- * The share of new traces that are marked as sampled, from OTEL_TRACES_SAMPLER and
- * OTEL_TRACES_SAMPLER_ARG. Traces that start in an application keep its decision, so a sampler and
- * its parentbased form are equivalent here. As OpenTelemetry specifies, an invalid value is ignored
- * with a warning.
- */
-import type { Environment } from "./paths.ts";
+/** Which traces are marked as sampled, from OTEL_TRACES_SAMPLER and OTEL_TRACES_SAMPLER_ARG. */
+import type { OtelVariables } from "./otel-variables.ts";
 
 export interface Sampling {
   /** From 0 to 1. */
   readonly share: number;
-  readonly warnings: readonly string[];
+  /** A trace that began elsewhere keeps its decision. */
+  readonly isParentBased: boolean;
 }
 
-const SAMPLERS = ["always_on", "always_off", "traceidratio"];
+const SAMPLERS = ["always_on", "always_off", "traceidratio"].flatMap((name) => [
+  name,
+  `parentbased_${name}`,
+]);
+const ARGUMENT = "OTEL_TRACES_SAMPLER_ARG";
 
-export function readSampler(env: Environment): Sampling {
-  const given = env["OTEL_TRACES_SAMPLER"] ?? "";
-  const sampler = given.toLowerCase().replace(/^parentbased_/, "");
-  if (given !== "" && !SAMPLERS.includes(sampler)) {
-    const known = SAMPLERS.flatMap((name) => [name, `parentbased_${name}`]).join(", ");
-    const warning = `OTEL_TRACES_SAMPLER: "${given}" is not one of ${known}; it is ignored`;
-    return { share: 1, warnings: [warning] };
+export function readSampler(variables: OtelVariables): Sampling {
+  const sampler = variables.choice("OTEL_TRACES_SAMPLER", SAMPLERS) ?? "parentbased_always_on";
+  const isParentBased = sampler.startsWith("parentbased_");
+  if (sampler.endsWith("traceidratio")) return { share: readRatio(variables), isParentBased };
+  if (variables.text(ARGUMENT) !== undefined) {
+    variables.warn(ARGUMENT, `has no effect with the sampler ${sampler}`);
   }
-  if (sampler === "always_off") return { share: 0, warnings: [] };
-  return sampler === "traceidratio" ? readRatio(env["OTEL_TRACES_SAMPLER_ARG"] ?? "") : ALL;
+  return { share: sampler.endsWith("always_off") ? 0 : 1, isParentBased };
 }
 
-const ALL: Sampling = { share: 1, warnings: [] };
-
-function readRatio(text: string): Sampling {
-  if (text === "") return ALL;
+function readRatio(variables: OtelVariables): number {
+  const text = variables.text(ARGUMENT) ?? "1";
   const share = Number(text);
-  if (text.trim() !== "" && share >= 0 && share <= 1) return { share, warnings: [] };
-  const warning = `OTEL_TRACES_SAMPLER_ARG: "${text}" is not a number from 0 to 1; it is ignored`;
-  return { share: 1, warnings: [warning] };
+  if (text.trim() !== "" && share >= 0 && share <= 1) return share;
+  variables.warn(ARGUMENT, `"${text}" is not a number from 0 to 1; it is ignored`);
+  return 1;
 }

@@ -28,7 +28,7 @@ export function createCertificates(directory: string): void {
   ] as const) {
     openssl(...newKey, "-subj", `/CN=${name}`, "-keyout", `${side}.key`, "-out", `${side}.csr`);
     const extensions = join(directory, `${side}.ext`);
-    writeFileSync(extensions, `subjectAltName=DNS:${name}\n`);
+    writeFileSync(extensions, `subjectAltName=DNS:${name},IP:127.0.0.1\n`);
     openssl(
       ...["x509", "-req", "-days", "2", "-in", `${side}.csr`, "-extfile", extensions],
       ...["-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial", "-out", `${side}.crt`],

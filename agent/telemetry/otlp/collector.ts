@@ -1,18 +1,25 @@
 /** An OpenTelemetry collector, independent of the protocol. */
-import type { OtlpProtocol } from "../../config/otlp.ts";
-
-export type Signal = "traces" | "metrics" | "logs";
+import { readFile } from "node:fs/promises";
+import { promisify } from "node:util";
+import { gzip } from "node:zlib";
+import type { Signal, TlsFiles } from "../../config/otlp-endpoint.ts";
+import { VERSION } from "../../version.ts";
 
 /** "refused": it will never accept this batch; "away": it may accept it later. */
 export interface Answer {
   readonly outcome: "taken" | "refused" | "away";
-  /** "" if it was taken. */
+  /** For a batch that was taken: the collector's remark, usually "". */
   readonly why: string;
+  /** Items of a batch that was taken only in part. */
+  readonly rejected?: number;
+  /** How long the collector wants to be left alone. */
+  readonly retryAfterMs?: number | undefined;
 }
 
-export const TAKEN: Answer = { outcome: "taken", why: "" };
-export const TIMEOUT_MS = 10_000;
 export const CLOSED = "it had not answered when the agent stopped";
+export const USER_AGENT = `grapevine/${VERSION}`;
+/** Responses hold a count and a message; the rest of a longer one is not read. */
+export const RESPONSE_BYTES_MAX = 64 * 1_024;
 
 export interface Collector {
   /** Always resolves. */
@@ -21,8 +28,25 @@ export interface Collector {
   close(): void;
 }
 
-export interface CollectorAddress {
-  readonly url: string;
-  readonly protocol: OtlpProtocol;
-  readonly headers: Readonly<Record<string, string>>;
+/** Runs outside the event loop. */
+export const compress: (bytes: Buffer) => Promise<Buffer> = promisify(gzip);
+
+export type TlsOptions = { readonly [Name in keyof TlsFiles]: Buffer };
+
+/** Called again after each failure, so that renewed certificates take effect without a restart. */
+export async function readTls(files: TlsFiles): Promise<TlsOptions> {
+  const read = Object.entries(files).map(async ([name, path]) => [name, await readFile(path)]);
+  return Object.fromEntries(await Promise.all(read));
+}
+
+export function silence(timeoutMs: number): Error {
+  return new Error(`no answer within ${timeoutMs / 1_000} s`);
+}
+
+/** For a call that has ended without a response. */
+export function awayBecause(error: unknown): Answer {
+  const { cause, message, code } = error as NodeJS.ErrnoException;
+  if (cause instanceof Error) return awayBecause(cause);
+  // The error of a name with several addresses has only a code.
+  return { outcome: "away", why: message || (code ?? "the connection failed") };
 }

@@ -2,18 +2,18 @@
 import type { Recorded } from "../../../core/records.ts";
 import type { Clock, Timer } from "../../../core/seams.ts";
 import type { Millis } from "../../../core/types.ts";
-import type { OtlpEndpoint, OtlpSettings } from "../../config/otlp.ts";
-import { VERSION } from "../../version.ts";
+import type { BatchedExport, Batching, MetricExport, OtlpSettings } from "../../config/otlp.ts";
+import type { OtlpEndpoint, Signal } from "../../config/otlp-endpoint.ts";
 import type { Log, LogThreshold } from "../log.ts";
 import type { MetricsRegistry } from "../metrics.ts";
-import type { Signal } from "./collector.ts";
+import { ExportReport } from "./export-report.ts";
 import { GrpcCollector } from "./grpc.ts";
 import { HttpCollector } from "./http.ts";
 import { logsOf } from "./logs.ts";
-import { metricsOf } from "./metrics.ts";
+import { MetricPoints, metricsOf, type Point } from "./metrics.ts";
+import { Resources } from "./resources.ts";
 import { Sender } from "./sender.ts";
-import { isSampled, tracesOf } from "./spans.ts";
-import { attribute } from "./values.ts";
+import { isSampled, type SpanSource, spanSourcesOf, tracesOf } from "./spans.ts";
 
 export interface ExporterOptions {
   readonly settings: OtlpSettings;
@@ -24,46 +24,38 @@ export interface ExporterOptions {
   readonly registry: MetricsRegistry;
 }
 
-interface Closable {
-  close(): Promise<void>;
-}
+/** With batches of 512, enough for 40,000 spans a second if the collector answers within 200 ms. */
+const CALLS_MAX = 16;
+/**
+ * A batch stays far below the 4 MB that gRPC servers accept. Prometheus refuses points that arrive out of
+ * order, so one call runs at a time.
+ */
+const METRIC_BATCHING = { delayMs: 0, queueMax: 1_000_000, batchMax: 4_096, callsMax: 1 };
+const FIRST_METRICS_MS = 1_000;
 
 export class Exporter {
   readonly #options: ExporterOptions;
-  readonly #spans: Sender<Recorded> | undefined;
-  readonly #senders: Closable[] = [];
-  readonly #resource: object;
+  readonly #resources: Resources;
+  readonly #spans: Sender<SpanSource> | undefined;
+  readonly #closers: (() => Promise<void>)[] = [];
   #timer: Timer | undefined;
+  #collect = () => {};
   #unsubscribe = () => {};
+  /** Lines about the export of logs are not exported: each failure would cause the next. */
+  #isReportingOnLogs = false;
 
   constructor(options: ExporterOptions) {
-    const { settings, agent, registry, log, logLevel } = options;
+    const { traces, metrics, logs, resource } = options.settings;
     this.#options = options;
-    this.#resource = {
-      attributes: [
-        attribute("service.name", "grapevine"),
-        attribute("service.version", VERSION),
-        attribute("service.instance.id", agent),
-        attribute("host.name", agent),
-      ],
-    };
-    const dropped = registry
-      .counter(
-        "grapevine_spans_dropped_total",
-        "Requests that were not exported, because the collector did not accept them.",
-      )
-      .with();
-    const { traces, metrics, logs } = settings;
+    this.#resources = new Resources(options.agent, resource);
     if (traces !== undefined) {
-      const encode = (rows: readonly Recorded[]) => tracesOf(rows, agent, VERSION);
-      this.#spans = this.#sender("traces", traces, encode, (count) => dropped.increment(count));
+      const batching = { ...traces.batching, callsMax: CALLS_MAX };
+      this.#spans = this.#sender("traces", traces, batching, (sources) =>
+        tracesOf(sources, this.#resources, traces),
+      );
     }
+    if (logs !== undefined) this.#sendLogs(logs);
     if (metrics !== undefined) this.#sendMetrics(metrics);
-    if (logs !== undefined) {
-      const encode = (lines: readonly string[]) => logsOf(lines, this.#resource, VERSION);
-      const sender = this.#sender("logs", logs, encode, () => {});
-      this.#unsubscribe = log.subscribe(logLevel, (line) => sender.add(line));
-    }
   }
 
   /** Gives whether the request is exported only because something went wrong. */
@@ -71,57 +63,73 @@ export class Exporter {
     const { record, isNotable } = recorded;
     if (this.#spans === undefined || record.traceparent === null) return false;
     const isMeant = isSampled(record);
-    if (isNotable || isMeant) this.#spans.add(recorded);
+    if (isNotable || isMeant) this.#export(recorded);
     return isNotable && !isMeant;
   }
 
   /** Exports a request of a trace that is not sampled. */
   add(recorded: Recorded): void {
-    if (recorded.record.traceparent !== null && !isSampled(recorded.record)) {
-      this.#spans?.add(recorded);
-    }
+    const { record } = recorded;
+    if (record.traceparent !== null && !isSampled(record)) this.#export(recorded);
   }
 
+  /** Sends the last values of the metrics, and what else is waiting. */
   async close(): Promise<void> {
     this.#timer?.cancel();
     this.#unsubscribe();
-    await Promise.all(this.#senders.map((sender) => sender.close()));
+    this.#collect();
+    await Promise.all(this.#closers.map((close) => close()));
   }
 
-  #sendMetrics(endpoint: OtlpEndpoint): void {
-    const { registry, clock, settings } = this.#options;
-    const startedMs = performance.timeOrigin;
-    const encode = ([nowMs = 0]: readonly number[]) =>
-      metricsOf(registry.snapshot(), this.#resource, startedMs, nowMs, VERSION);
-    const sender = this.#sender("metrics", endpoint, encode, () => {});
-    const tick = () => {
-      // A collector that was unavailable gets only the newest values, because they are cumulative.
-      sender.add(clock.wall());
-      this.#timer = clock.at((clock.now() + settings.metricIntervalMs) as Millis, tick);
+  #export(recorded: Recorded): void {
+    for (const source of spanSourcesOf(recorded)) this.#spans?.add(source);
+  }
+
+  #sendLogs(logs: BatchedExport): void {
+    const { log, logLevel } = this.#options;
+    const batching = { ...logs.batching, callsMax: CALLS_MAX };
+    const sender = this.#sender<string>("logs", logs, batching, (lines) =>
+      logsOf(lines, this.#resources.own, logs.limits),
+    );
+    this.#unsubscribe = log.subscribe(logLevel, (line) => {
+      if (!this.#isReportingOnLogs) sender.add(line);
+    });
+  }
+
+  #sendMetrics(metrics: MetricExport): void {
+    const { registry, clock } = this.#options;
+    const points = new MetricPoints(performance.timeOrigin);
+    const sender = this.#sender<Point>("metrics", metrics, METRIC_BATCHING, (batch) =>
+      metricsOf(batch, this.#resources.own),
+    );
+    // A collector that was unavailable gets only the newest values, because they are cumulative.
+    this.#collect = () => sender.replace(points.next(registry.snapshot(), clock.wall()));
+    const collectAfter = (delayMs: number) => {
+      this.#timer = clock.at((clock.now() + delayMs) as Millis, () => {
+        this.#collect();
+        collectAfter(metrics.intervalMs);
+      });
     };
-    tick();
+    // The first values wait until the rest of the agent exists.
+    collectAfter(Math.min(metrics.intervalMs, FIRST_METRICS_MS));
   }
 
-  #sender<Row>(
+  #sender<Item>(
     signal: Signal,
-    { url, protocol }: OtlpEndpoint,
-    encode: (rows: readonly Row[]) => object,
-    onDropped: (count: number) => void,
-  ): Sender<Row> {
-    const { clock, settings, log } = this.#options;
-    const logger = log.component("telemetry");
-    const onChange = (problem: string | undefined) => {
-      if (problem === undefined) logger.info(`the collector accepts ${signal} again`);
-      else
-        logger.warn(
-          `cannot send ${signal} to ${url}: ${problem}; check OTEL_EXPORTER_OTLP_ENDPOINT`,
-        );
+    endpoint: OtlpEndpoint,
+    batching: Batching & { readonly callsMax: number },
+    encode: (items: readonly Item[]) => object,
+  ): Sender<Item> {
+    const { clock, log, registry } = this.#options;
+    const write = (level: "info" | "warn", line: string) => {
+      this.#isReportingOnLogs = signal === "logs";
+      log.component("telemetry")[level](line);
+      this.#isReportingOnLogs = false;
     };
-    const { headers } = settings;
-    const kind = protocol === "grpc" ? GrpcCollector : HttpCollector;
-    const collector = new kind({ url, protocol, headers });
-    const sender = new Sender<Row>({ collector, signal, clock, encode, onDropped, onChange });
-    this.#senders.push(sender);
+    const listener = new ExportReport({ signal, url: endpoint.url, clock, registry, write });
+    const collector = new (endpoint.protocol === "grpc" ? GrpcCollector : HttpCollector)(endpoint);
+    const sender = new Sender<Item>({ ...batching, collector, signal, clock, encode, listener });
+    this.#closers.push(() => sender.close().then(() => listener.flush()));
     return sender;
   }
 }

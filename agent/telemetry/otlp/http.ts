@@ -1,47 +1,133 @@
-/** Sends each batch to a collector by one HTTP request, as JSON or protobuf. */
+/** Sends each batch to a collector by one HTTP request, as JSON or protobuf, over connections that are kept. */
+import http from "node:http";
+import https from "node:https";
+import type { OtlpEndpoint, Signal } from "../../config/otlp-endpoint.ts";
 import {
   type Answer,
+  awayBecause,
   CLOSED,
   type Collector,
-  type CollectorAddress,
-  type Signal,
-  TAKEN,
-  TIMEOUT_MS,
+  compress,
+  RESPONSE_BYTES_MAX,
+  readTls,
+  silence,
+  USER_AGENT,
 } from "./collector.ts";
 import { encodeExport } from "./protobuf.ts";
+import { reasonOf, takenOf } from "./responses.ts";
 
-const BUSY: ReadonlySet<number> = new Set([408, 429, 502, 503, 504]);
+/** OTLP forbids retries after any other status. */
+const BUSY: ReadonlySet<number> = new Set([429, 502, 503, 504]);
+/** The redirects that keep the method and the body. */
+const MOVED: ReadonlySet<number> = new Set([307, 308]);
+const REDIRECTS_MAX = 5;
+
+interface Response {
+  readonly status: number;
+  readonly headers: http.IncomingHttpHeaders;
+  readonly body: Buffer;
+}
 
 export class HttpCollector implements Collector {
-  readonly #address: CollectorAddress;
-  readonly #closing = new AbortController();
+  readonly #endpoint: OtlpEndpoint;
+  readonly #calls = new Set<AbortController>();
+  /** By the scheme of the URL. */
+  readonly #pools = new Map<string, http.Agent>();
+  #tls: ReturnType<typeof readTls> | undefined;
 
-  constructor(address: CollectorAddress) {
-    this.#address = address;
+  constructor(endpoint: OtlpEndpoint) {
+    this.#endpoint = endpoint;
   }
 
   async send(signal: Signal, body: object): Promise<Answer> {
-    const { url, protocol, headers } = this.#address;
+    const { protocol, isCompressed, timeoutMs } = this.#endpoint;
     const isJson = protocol === "http/json";
-    const type = isJson ? "application/json" : "application/x-protobuf";
+    const plain = isJson ? Buffer.from(JSON.stringify(body)) : encodeExport(signal, body);
+    const call = new AbortController();
+    const timer = setTimeout(() => call.abort(silence(timeoutMs)), timeoutMs);
+    this.#calls.add(call);
     try {
-      const response = await fetch(url, {
-        method: "POST",
-        headers: { ...headers, "content-type": type },
-        body: isJson ? JSON.stringify(body) : new Uint8Array(encodeExport(signal, body)),
-        signal: AbortSignal.any([this.#closing.signal, AbortSignal.timeout(TIMEOUT_MS)]),
-      });
-      await response.arrayBuffer();
-      if (response.ok) return TAKEN;
-      const isBusy = BUSY.has(response.status);
-      return { outcome: isBusy ? "away" : "refused", why: `it returned ${response.status}` };
+      const bytes = isCompressed ? await compress(plain) : plain;
+      return answerOf(await this.#follow(bytes, call.signal), isJson);
     } catch (error) {
-      const { cause, message } = error as Error;
-      return { outcome: "away", why: cause instanceof Error ? cause.message : message };
+      this.#tls = undefined;
+      return awayBecause(call.signal.reason ?? error);
+    } finally {
+      clearTimeout(timer);
+      this.#calls.delete(call);
     }
   }
 
   close(): void {
-    this.#closing.abort(new Error(CLOSED));
+    for (const call of this.#calls) call.abort(new Error(CLOSED));
+    for (const pool of this.#pools.values()) pool.destroy();
   }
+
+  async #follow(bytes: Buffer, signal: AbortSignal): Promise<Response> {
+    const { protocol, isCompressed, headers: given } = this.#endpoint;
+    const first = new URL(this.#endpoint.url);
+    this.#tls ??= readTls(this.#endpoint.tls);
+    const tls = await this.#tls;
+    for (let url = first, redirects = 0; ; redirects += 1) {
+      const headers = {
+        "user-agent": USER_AGENT,
+        // They hold credentials, which are meant for one server.
+        ...(url.origin === first.origin ? given : {}),
+        "content-type": protocol === "http/json" ? "application/json" : "application/x-protobuf",
+        ...(isCompressed ? { "content-encoding": "gzip" } : {}),
+      };
+      const agent = this.#poolFor(url);
+      const response = await post(url, { ...tls, headers, agent, signal }, bytes);
+      const { location } = response.headers;
+      const next = MOVED.has(response.status) && location ? URL.parse(location, url.href) : null;
+      const isSafe = next?.protocol === "https:" || next?.protocol === url.protocol;
+      if (next === null || !isSafe || redirects === REDIRECTS_MAX) return response;
+      url = next;
+    }
+  }
+
+  #poolFor({ protocol }: URL): http.Agent {
+    const proxy = process.env["NODE_USE_ENV_PROXY"] === "1" ? { proxyEnv: process.env } : {};
+    const { Agent } = protocol === "https:" ? https : http;
+    const pool = this.#pools.get(protocol) ?? new Agent({ keepAlive: true, ...proxy });
+    this.#pools.set(protocol, pool);
+    return pool;
+  }
+}
+
+function post(url: URL, options: https.RequestOptions, bytes: Buffer): Promise<Response> {
+  const { request } = url.protocol === "https:" ? https : http;
+  return new Promise((resolve, reject) => {
+    const onResponse = (response: http.IncomingMessage) => {
+      const { statusCode: status = 0, headers } = response;
+      const chunks: Buffer[] = [];
+      let length = 0;
+      response.on("data", (chunk: Buffer) => {
+        chunks.push(chunk);
+        length += chunk.length;
+        if (length > RESPONSE_BYTES_MAX) response.destroy();
+      });
+      // The status counts even if the body breaks off.
+      response.on("error", () => {});
+      response.on("close", () => resolve({ status, headers, body: Buffer.concat(chunks) }));
+    };
+    request(url, { ...options, method: "POST" }, onResponse)
+      .on("error", reject)
+      .end(bytes);
+  });
+}
+
+function answerOf({ status, headers, body }: Response, wasJson: boolean): Answer {
+  const type = headers["content-type"] ?? (wasJson ? "application/json" : "application/x-protobuf");
+  if (status >= 200 && status < 300) return takenOf(body, !type.includes("protobuf"));
+  const said = reasonOf(body, type);
+  const why = `it returned ${status}${said === "" ? "" : `: ${said}`}`;
+  if (!BUSY.has(status)) return { outcome: "refused", why };
+  return { outcome: "away", why, retryAfterMs: retryAfterMsOf(headers["retry-after"] ?? "") };
+}
+
+/** The field holds seconds or a date. */
+function retryAfterMsOf(value: string): number | undefined {
+  const ms = /^\d+$/.test(value) ? Number(value) * 1_000 : Date.parse(value) - Date.now();
+  return ms > 0 ? ms : undefined;
 }

@@ -1,5 +1,7 @@
 /** Lines of the agent's log as OTLP. */
-import { type Attribute, attribute, nanos } from "./values.ts";
+import type { AttributeLimits } from "../../config/otlp.ts";
+import type { Resource } from "./resources.ts";
+import { type Attribute, attribute, droppedOf, limited, nanos, SCOPE } from "./values.ts";
 
 const SEVERITIES: Readonly<Record<string, number>> = {
   trace: 1,
@@ -11,20 +13,28 @@ const SEVERITIES: Readonly<Record<string, number>> = {
 };
 
 /** `lines`: JSON objects. */
-export function logsOf(lines: readonly string[], resource: object, version: string): object {
-  const scope = { name: "grapevine", version };
-  return { resourceLogs: [{ resource, scopeLogs: [{ scope, logRecords: lines.map(recordOf) }] }] };
+export function logsOf(
+  lines: readonly string[],
+  resource: Resource,
+  limits: AttributeLimits,
+): object {
+  const logRecords = lines.map((line) => recordOf(line, limits));
+  return { resourceLogs: [{ resource, scopeLogs: [{ scope: SCOPE, logRecords }] }] };
 }
 
-function recordOf(line: string): object {
+function recordOf(line: string, limits: AttributeLimits): object {
   const { level, time, msg, ...rest } = JSON.parse(line) as Record<string, unknown>;
   const severityText = String(level);
+  const timeUnixNano = nanos(Date.parse(String(time)));
+  const attributes = Object.entries(rest).map(([key, value]) => attributeOf(key, value));
   return {
-    timeUnixNano: nanos(Date.parse(String(time))),
+    timeUnixNano,
+    observedTimeUnixNano: timeUnixNano,
     severityNumber: SEVERITIES[severityText] ?? 0,
     severityText,
     body: { stringValue: String(msg ?? "") },
-    attributes: Object.entries(rest).map(([key, value]) => attributeOf(key, value)),
+    attributes: limited(attributes, limits),
+    droppedAttributesCount: droppedOf(attributes, limits),
   };
 }
 

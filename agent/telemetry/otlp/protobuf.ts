@@ -2,9 +2,10 @@
  * Encodes an export as protobuf, from the same objects that are sent as JSON and with the field numbers of
  * opentelemetry-proto. 64-bit numbers are text in these objects, and ids are hexadecimal.
  */
-import type { Signal } from "./collector.ts";
+import type { Signal } from "../../config/otlp-endpoint.ts";
+import { ProtobufWriter } from "./protobuf-writer.ts";
 
-type Kind = "string" | "hex" | "bool" | "enum" | "int64" | "fixed64" | "double";
+type Kind = "string" | "hex" | "bool" | "uint32" | "int64" | "fixed64" | "double";
 /** The number of a field, and what is in it; lists hold several of it. */
 type Field = readonly [number: number, content: Kind | Message];
 interface Message {
@@ -32,11 +33,12 @@ const span: Message = {
   spanId: [2, "hex"],
   parentSpanId: [4, "hex"],
   name: [5, "string"],
-  kind: [6, "enum"],
+  kind: [6, "uint32"],
   startTimeUnixNano: [7, "fixed64"],
   endTimeUnixNano: [8, "fixed64"],
   attributes: [9, attribute],
-  status: [15, { message: [2, "string"], code: [3, "enum"] }],
+  droppedAttributesCount: [10, "uint32"],
+  status: [15, { message: [2, "string"], code: [3, "uint32"] }],
 };
 
 const point: Message = {
@@ -44,6 +46,7 @@ const point: Message = {
   timeUnixNano: [3, "fixed64"],
   asDouble: [4, "double"],
   attributes: [7, attribute],
+  flags: [8, "uint32"],
 };
 const histogramPoint: Message = {
   startTimeUnixNano: [2, "fixed64"],
@@ -53,6 +56,7 @@ const histogramPoint: Message = {
   bucketCounts: [6, "fixed64"],
   explicitBounds: [7, "double"],
   attributes: [9, attribute],
+  flags: [10, "uint32"],
 };
 const metric: Message = {
   name: [1, "string"],
@@ -61,17 +65,19 @@ const metric: Message = {
   gauge: [5, { dataPoints: [1, point] }],
   sum: [
     7,
-    { dataPoints: [1, point], aggregationTemporality: [2, "enum"], isMonotonic: [3, "bool"] },
+    { dataPoints: [1, point], aggregationTemporality: [2, "uint32"], isMonotonic: [3, "bool"] },
   ],
-  histogram: [9, { dataPoints: [1, histogramPoint], aggregationTemporality: [2, "enum"] }],
+  histogram: [9, { dataPoints: [1, histogramPoint], aggregationTemporality: [2, "uint32"] }],
 };
 
 const logRecord: Message = {
   timeUnixNano: [1, "fixed64"],
-  severityNumber: [2, "enum"],
+  severityNumber: [2, "uint32"],
   severityText: [3, "string"],
   body: [5, value],
   attributes: [6, attribute],
+  droppedAttributesCount: [7, "uint32"],
+  observedTimeUnixNano: [11, "fixed64"],
 };
 
 const EXPORTS: Readonly<Record<Signal, Message>> = {
@@ -99,54 +105,49 @@ const EXPORTS: Readonly<Record<Signal, Message>> = {
 };
 
 export function encodeExport(signal: Signal, body: object): Buffer {
-  return Buffer.concat(messageOf(EXPORTS[signal], body));
+  const writer = new ProtobufWriter();
+  writeMessage(writer, EXPORTS[signal], body);
+  return writer.written;
 }
 
-function messageOf(message: Message, row: object): Buffer[] {
-  return Object.entries(row).flatMap(([name, content]: [string, unknown]) => {
+function writeMessage(writer: ProtobufWriter, message: Message, row: object): void {
+  for (const name in row) {
     const field = message[name];
+    const content = (row as Record<string, unknown>)[name];
     // A test compares everything that is sent with what arrives.
-    if (field === undefined) return [];
+    if (field === undefined || content === undefined) continue;
     const [number, kind] = field;
-    if (!Array.isArray(content)) return fieldOf(number, kind, content);
-    if (!PACKED.has(kind)) return content.flatMap((item) => fieldOf(number, kind, item));
-    const packed = Buffer.concat(content.map((item) => fixedOf(kind, item)));
-    return [varint(number * 8 + BYTES), varint(packed.length), packed];
-  });
-}
-
-function fieldOf(number: number, kind: Kind | Message, content: unknown): Buffer[] {
-  switch (kind) {
-    case "bool":
-    case "enum":
-      return [varint(number * 8 + VARINT), varint(Number(content))];
-    case "int64":
-      return [varint(number * 8 + VARINT), varint(BigInt.asUintN(64, BigInt(String(content))))];
-    case "fixed64":
-    case "double":
-      return [varint(number * 8 + FIXED64), fixedOf(kind, content)];
+    if (!Array.isArray(content)) writeField(writer, number, kind, content);
+    else if (!PACKED.has(kind)) for (const item of content) writeField(writer, number, kind, item);
+    else {
+      const start = writer.begin(number * 8 + BYTES);
+      for (const item of content) writeFixed(writer, kind, item);
+      writer.end(start);
+    }
   }
-  const bytes =
-    kind === "string"
-      ? [Buffer.from(String(content))]
-      : kind === "hex"
-        ? [Buffer.from(String(content), "hex")]
-        : messageOf(kind, content as object);
-  const length = bytes.reduce((sum, part) => sum + part.length, 0);
-  return [varint(number * 8 + BYTES), varint(length), ...bytes];
 }
 
-function fixedOf(kind: unknown, content: unknown): Buffer {
-  const bytes = Buffer.alloc(8);
-  if (kind === "double") bytes.writeDoubleLE(Number(content));
-  else bytes.writeBigUInt64LE(BigInt(String(content)));
-  return bytes;
+function writeField(
+  writer: ProtobufWriter,
+  number: number,
+  kind: Kind | Message,
+  content: unknown,
+): void {
+  if (typeof kind === "object" || kind === "string" || kind === "hex") {
+    const start = writer.begin(number * 8 + BYTES);
+    if (typeof kind === "object") writeMessage(writer, kind, content as object);
+    else writer.text(content as string, kind === "hex" ? "hex" : "utf8");
+    writer.end(start);
+  } else if (kind === "fixed64" || kind === "double") {
+    writer.varint(number * 8 + FIXED64);
+    writeFixed(writer, kind, content);
+  } else {
+    writer.varint(number * 8 + VARINT);
+    writer.varint(Number(content));
+  }
 }
 
-function varint(given: number | bigint): Buffer {
-  const bytes: number[] = [];
-  let left = BigInt(given);
-  for (; left > 127n; left >>= 7n) bytes.push(Number(left & 127n) | 128);
-  bytes.push(Number(left));
-  return Buffer.from(bytes);
+function writeFixed(writer: ProtobufWriter, kind: Kind | Message, content: unknown): void {
+  if (kind === "double") writer.double(Number(content));
+  else writer.fixed64(BigInt(content as string));
 }

@@ -1,15 +1,22 @@
-/**
- * Requests as spans: one for the request, and one for each attempt where there were several. They belong to
- * the service that sent the request, because service maps would otherwise show the mesh as a hub.
- */
+/** Requests as spans: one for the request, and one for each attempt where there were several. */
 import type { AttemptRecord, DecisionRecord } from "../../../core/record.ts";
 import type { Recorded } from "../../../core/records.ts";
-import { type Attribute, attribute, nanos } from "./values.ts";
+import type { TraceExport } from "../../config/otlp.ts";
+import { describeCall, type Ending, errorTypeOf } from "./conventions.ts";
+import type { Resources } from "./resources.ts";
+import { attribute, droppedOf, limited, nanos, SCOPE } from "./values.ts";
 
 const INTERNAL = 1;
 const CLIENT = 3;
 const ERROR = 2;
 const TRACEPARENT_FLAGS_AT = 53;
+
+/** What one span is made of: a request, or one of its attempts. */
+export interface SpanSource {
+  readonly from: string;
+  readonly record: DecisionRecord;
+  readonly attempt: AttemptRecord | undefined;
+}
 
 /** Whether all agents that handle the request export its trace. */
 export function isSampled({ traceparent }: DecisionRecord): boolean {
@@ -18,92 +25,61 @@ export function isSampled({ traceparent }: DecisionRecord): boolean {
   );
 }
 
-/** The body of an export. `agent` and `version` describe who has seen the requests. */
-export function tracesOf(recorded: readonly Recorded[], agent: string, version: string): object {
-  const scope = { name: "grapevine", version };
-  const byCaller = Map.groupBy(recorded, ({ from }) => from);
+export function spanSourcesOf({ from, record }: Recorded): SpanSource[] {
+  const whole = { from, record, attempt: undefined };
+  if (record.attempts.length <= 1) return [whole];
+  return [whole, ...record.attempts.map((attempt) => ({ from, record, attempt }))];
+}
+
+/** The body of an export. The records must have a traceparent. */
+export function tracesOf(
+  sources: readonly SpanSource[],
+  resources: Resources,
+  settings: TraceExport,
+): object {
+  const byCaller = Map.groupBy(sources, ({ from }) => from);
   return {
-    resourceSpans: [...byCaller].map(([from, rows]) => {
-      const [namespace, service] = from.includes("/") ? from.split("/") : ["", from];
-      const attributes = [attribute("service.name", service ?? ""), attribute("host.name", agent)];
-      if (namespace) attributes.push(attribute("service.namespace", namespace));
-      const spans = rows.flatMap(({ record }) => spansOf(record));
-      return { resource: { attributes }, scopeSpans: [{ scope, spans }] };
-    }),
+    resourceSpans: [...byCaller].map(([from, ofCaller]) => ({
+      resource: resources.ofCaller(from),
+      scopeSpans: [{ scope: SCOPE, spans: ofCaller.map((source) => spanOf(source, settings)) }],
+    })),
   };
 }
 
-function spansOf(record: DecisionRecord): object[] {
-  const { traceparent, id, method, startedWallMs, durationMs, attempts } = record;
-  if (traceparent === null) return [];
-  const traceId = traceparent.slice(3, 35);
-  const parent = traceparent.slice(36, 52);
-  const hasRetries = attempts.length > 1;
-  const first = attempts[0];
-  const whole = {
-    traceId,
-    spanId: id,
+function spanOf({ record, attempt }: SpanSource, settings: TraceExport): object {
+  const { id, startedWallMs, durationMs, attempts } = record;
+  const traceparent = record.traceparent ?? "";
+  const parentId = attempt === undefined ? traceparent.slice(36, 52) : id;
+  const spanId = attempt === undefined ? id : spanIdOf(id, attempt.number);
+  const ending: Ending = attempt ?? record;
+  const { name, attributes } = describeCall(record, ending, settings);
+  const sent = attempt ?? (attempts.length === 1 ? attempts[0] : undefined);
+  if (sent !== undefined) {
+    if (sent.number > 1) attributes.push(attribute("http.request.resend_count", sent.number - 1));
+    attributes.push(
+      attribute("grapevine.instance", sent.instance),
+      attribute("grapevine.agent", sent.agentName),
+      attribute("grapevine.reason", sent.reason),
+    );
+  }
+  return {
+    traceId: traceparent.slice(3, 35),
+    spanId,
     // A trace that begins here has the request as its first span.
-    ...(parent === id ? {} : { parentSpanId: parent }),
-    name: method,
-    kind: hasRetries ? INTERNAL : CLIENT,
-    startTimeUnixNano: nanos(startedWallMs),
-    endTimeUnixNano: nanos(startedWallMs + durationMs),
-    attributes: [
-      ...common(record, record.status, record.error),
-      ...(hasRetries || first === undefined ? [] : choice(first)),
-    ],
-    ...statusOf(record.status, record.errorMessage ?? record.error),
-  };
-  if (!hasRetries) return [whole];
-  return [whole, ...attempts.map((attempt) => attemptSpan(record, attempt, traceId))];
-}
-
-function attemptSpan(record: DecisionRecord, attempt: AttemptRecord, traceId: string): object {
-  const { id, method, startedWallMs, durationMs } = record;
-  const { number, startMs, endMs, status, error, errorMessage } = attempt;
-  return {
-    traceId,
-    spanId: spanIdOf(id, number),
-    parentSpanId: id,
-    name: method,
-    kind: CLIENT,
-    startTimeUnixNano: nanos(startedWallMs + startMs),
-    endTimeUnixNano: nanos(startedWallMs + (endMs ?? durationMs)),
-    attributes: [
-      ...common(record, status, error),
-      ...choice(attempt),
-      ...(number > 1 ? [attribute("http.request.resend_count", number - 1)] : []),
-    ],
-    ...statusOf(status, errorMessage ?? error),
+    parentSpanId: parentId === spanId ? undefined : parentId,
+    name,
+    kind: attempt === undefined && attempts.length > 1 ? INTERNAL : CLIENT,
+    startTimeUnixNano: nanos(startedWallMs + (attempt?.startMs ?? 0)),
+    endTimeUnixNano: nanos(startedWallMs + (attempt?.endMs ?? durationMs)),
+    attributes: limited(attributes, settings.limits),
+    droppedAttributesCount: droppedOf(attributes, settings.limits),
+    status: statusOf(ending),
   };
 }
 
-function common(record: DecisionRecord, status: number, error: string | null): Attribute[] {
-  const { method, path, service } = record;
-  const name = service.split("/").at(-1) ?? service;
-  return [
-    attribute("http.request.method", method),
-    attribute("url.path", path.replace(/[?#].*$/s, "")),
-    attribute("peer.service", name),
-    attribute("grapevine.service", service),
-    ...(status > 0 ? [attribute("http.response.status_code", status)] : []),
-    ...(error !== null ? [attribute("error.type", error)] : []),
-    ...(error === null && status >= 400 ? [attribute("error.type", String(status))] : []),
-  ];
-}
-
-function choice({ instance, agentName, reason }: AttemptRecord): Attribute[] {
-  return [
-    attribute("grapevine.instance", instance),
-    attribute("grapevine.agent", agentName),
-    attribute("grapevine.reason", reason),
-  ];
-}
-
-function statusOf(status: number, message: string | null): { status?: object } {
-  if (message === null && status < 400) return {};
-  return { status: { code: ERROR, ...(message === null ? {} : { message }) } };
+function statusOf(ending: Ending): object | undefined {
+  if (errorTypeOf(ending) === undefined) return undefined;
+  return { code: ERROR, message: (ending.errorMessage ?? ending.error)?.toWellFormed() };
 }
 
 /** Another id for each attempt, from that of the request. */

@@ -1,14 +1,17 @@
 import { describe, expect, it } from "vitest";
-import { readSampler } from "../../../agent/config/sampler.ts";
+import { readOtlp } from "../../../agent/config/otlp.ts";
 
-const read = (sampler?: string, argument?: string) =>
-  readSampler({ OTEL_TRACES_SAMPLER: sampler, OTEL_TRACES_SAMPLER_ARG: argument });
+function read(sampler?: string, argument?: string) {
+  const env = { OTEL_TRACES_SAMPLER: sampler, OTEL_TRACES_SAMPLER_ARG: argument };
+  const { sampledShare: share, warnings } = readOtlp(env);
+  return { share, warnings };
+}
 
 describe("OTEL_TRACES_SAMPLER", () => {
   it.each([
     [undefined, undefined, 1],
-    ["", "0.1", 1],
-    ["always_on", "0.1", 1],
+    ["", "", 1],
+    ["always_on", undefined, 1],
     ["always_off", undefined, 0],
     ["traceidratio", "0.25", 0.25],
     ["traceidratio", "0", 0],
@@ -22,7 +25,8 @@ describe("OTEL_TRACES_SAMPLER", () => {
 
   it.each([
     ["parentbased_jaeger_remote", undefined, /^OTEL_TRACES_SAMPLER: .*always_on.*ignored$/],
-    ["sometimes", "0.5", /^OTEL_TRACES_SAMPLER: "sometimes"/],
+    ["sometimes", undefined, /^OTEL_TRACES_SAMPLER: "sometimes"/],
+    ["always_on", "0.1", /^OTEL_TRACES_SAMPLER_ARG: has no effect/],
     ["traceidratio", "half", /^OTEL_TRACES_SAMPLER_ARG: "half".*0 to 1/],
     ["traceidratio", "1.5", /^OTEL_TRACES_SAMPLER_ARG/],
     ["traceidratio", " ", /^OTEL_TRACES_SAMPLER_ARG/],

@@ -3,17 +3,17 @@
  * is the set of file descriptors of opentelemetry-proto 1.46 (Apache-2.0).
  */
 import { readFileSync } from "node:fs";
-import { Server, ServerCredentials, type ServiceDefinition, status } from "@grpc/grpc-js";
+import { Metadata, Server, ServerCredentials, type ServiceDefinition, status } from "@grpc/grpc-js";
 import { loadFileDescriptorSetFromBuffer } from "@grpc/proto-loader";
 import { afterEach, expect, it } from "vitest";
-import { readOtlp } from "../../../agent/config/otlp.ts";
+import { readOtlp, type TraceExport } from "../../../agent/config/otlp.ts";
+import type { Signal } from "../../../agent/config/otlp-endpoint.ts";
 import { MetricsRegistry } from "../../../agent/telemetry/metrics.ts";
-import type { Signal } from "../../../agent/telemetry/otlp/collector.ts";
 import { GrpcCollector } from "../../../agent/telemetry/otlp/grpc.ts";
 import { logsOf } from "../../../agent/telemetry/otlp/logs.ts";
-import { metricsOf } from "../../../agent/telemetry/otlp/metrics.ts";
-import { tracesOf } from "../../../agent/telemetry/otlp/spans.ts";
-import { attribute } from "../../../agent/telemetry/otlp/values.ts";
+import { MetricPoints, metricsOf } from "../../../agent/telemetry/otlp/metrics.ts";
+import { Resources } from "../../../agent/telemetry/otlp/resources.ts";
+import { spanSourcesOf, tracesOf } from "../../../agent/telemetry/otlp/spans.ts";
 import { failedRequest } from "../../observe/sightings.ts";
 
 const definitions = loadFileDescriptorSetFromBuffer(
@@ -29,8 +29,19 @@ afterEach(() => {
   server.forceShutdown();
 });
 
+function tracesWith(env: Record<string, string>): TraceExport {
+  const base = {
+    OTEL_EXPORTER_OTLP_ENDPOINT: "http://127.0.0.1:1",
+    OTEL_EXPORTER_OTLP_PROTOCOL: "grpc",
+  };
+  return readOtlp({ ...base, ...env }).settings?.traces as TraceExport;
+}
+
 /** `answer`: the status of each call. */
-async function setUp(answer = () => status.OK as number) {
+async function setUp(
+  answer = () => status.OK as number,
+  { env = {}, reply = {}, metadata = new Metadata() } = {},
+) {
   const received: unknown[] = [];
   server = new Server();
   for (const name of SERVICES) {
@@ -39,7 +50,7 @@ async function setUp(answer = () => status.OK as number) {
       Export: (call: { request: object }, done: (error: object | null, reply: object) => void) => {
         const code = answer();
         if (code === status.OK) received.push(call.request);
-        done(code === status.OK ? null : { code, details: "not now: 100%" }, {});
+        done(code === status.OK ? null : { code, details: "not now: 100%", metadata }, reply);
       },
     });
   }
@@ -48,7 +59,9 @@ async function setUp(answer = () => status.OK as number) {
       error === null ? resolve(bound) : reject(error),
     );
   });
-  collector = new GrpcCollector({ url: `http://127.0.0.1:${port}`, protocol: "grpc", headers: {} });
+  collector = new GrpcCollector(
+    tracesWith({ ...env, OTEL_EXPORTER_OTLP_ENDPOINT: `http://127.0.0.1:${port}` }),
+  );
   return received;
 }
 
@@ -64,39 +77,39 @@ function plain(value: unknown): unknown {
   );
 }
 
-it("sends a collector exactly the same data as JSON does", async () => {
-  const received = await setUp();
-  const registry = new MetricsRegistry();
-  registry.counter("things_total", "Things.", "kind").with("a").increment(3);
-  registry.gauge("level", "Level.", "tank").with("b").set(-1.5);
-  registry.histogram("wait_seconds", "Waits.", [0.5, 2], "queue").with("c").observe(1.5);
-  const resource = { attributes: [attribute("service.name", "grapevine")] };
-  const line = {
-    level: "warn",
-    time: "2026-01-02T03:04:05.678Z",
-    msg: "ünable",
-    n: -7,
-    x: 0.5,
-    y: true,
-  };
-  const sightings = failedRequest().map((sighting) => ({ ...sighting, isNotable: false }));
-  const bodies: Readonly<Record<Signal, object>> = {
-    traces: tracesOf(sightings, "fra-1", "1.0.0"),
-    metrics: metricsOf(
-      registry.snapshot(),
-      resource,
-      1_700_000_000_000,
-      1_700_000_060_000,
-      "1.0.0",
-    ),
-    logs: logsOf([JSON.stringify(line)], resource, "1.0.0"),
-  };
-  for (const [signal, body] of Object.entries(bodies) as [Signal, object][]) {
-    expect(await collector.send(signal, body)).toEqual({ outcome: "taken", why: "" });
-    expect(plain(received.at(-1))).toEqual(body);
-  }
-  expect(received).toHaveLength(3);
-});
+it.each(["none", "gzip"])(
+  "sends exactly the same data as JSON does, with compression %s",
+  async (kind) => {
+    const received = await setUp(undefined, { env: { OTEL_EXPORTER_OTLP_COMPRESSION: kind } });
+    const registry = new MetricsRegistry();
+    registry.counter("things_total", "Things.", "kind").with("a").increment(3);
+    registry.gauge("level", "Level.", "tank").with("b").set(-1.5);
+    registry.histogram("wait_seconds", "Waits.", [0.5, 2], "queue").with("c").observe(1.5);
+    const resources = new Resources("fra-1", { long: "é".repeat(70_000) });
+    const settings = tracesWith({ OTEL_ATTRIBUTE_COUNT_LIMIT: "9" });
+    const points = new MetricPoints(1_700_000_000_000);
+    const first = points.next(registry.snapshot(), 1_700_000_060_000);
+    const line = {
+      level: "warn",
+      time: "2026-01-02T03:04:05.678Z",
+      msg: "ünable",
+      n: -7,
+      x: 0.5,
+      y: true,
+    };
+    const sightings = failedRequest().map((sighting) => ({ ...sighting, isNotable: false }));
+    const bodies: Readonly<Record<Signal, object>> = {
+      traces: tracesOf(sightings.flatMap(spanSourcesOf), resources, settings),
+      metrics: metricsOf([...first, ...points.next([], 1_700_000_120_000)], resources.own),
+      logs: logsOf([JSON.stringify(line)], resources.own, settings.limits),
+    };
+    for (const [signal, body] of Object.entries(bodies) as [Signal, object][]) {
+      expect(await collector.send(signal, body)).toEqual({ outcome: "taken", why: "" });
+      expect(plain(received.at(-1))).toEqual(JSON.parse(JSON.stringify(body)));
+    }
+    expect(received).toHaveLength(3);
+  },
+);
 
 it("distinguishes an unavailable collector from one that rejects the data", async () => {
   let code: number = status.UNAVAILABLE;
@@ -112,6 +125,37 @@ it("distinguishes an unavailable collector from one that rejects the data", asyn
     outcome: "away",
     why: expect.stringMatching(/ECONNREFUSED|ECONNRESET|closed|cancel/i),
   });
+});
+
+it("reads a partial success", async () => {
+  const partial = { rejected_spans: 300, error_message: "too old" };
+  await setUp(undefined, {
+    reply: {
+      partial_success: partial,
+      partialSuccess: { rejectedSpans: 300, errorMessage: "too old" },
+    },
+  });
+  expect(await collector.send("traces", {})).toEqual({
+    outcome: "taken",
+    why: "too old",
+    rejected: 300,
+  });
+});
+
+it("retries after RESOURCE_EXHAUSTED only if the collector says when", async () => {
+  const metadata = new Metadata();
+  await setUp(() => status.RESOURCE_EXHAUSTED, { metadata });
+  expect(await collector.send("logs", {})).toMatchObject({ outcome: "refused" });
+  const field = (number: number, bytes: Iterable<number>) => [
+    number * 8 + 2,
+    [...bytes].length,
+    ...bytes,
+  ];
+  const type = Buffer.from("type.googleapis.com/google.rpc.RetryInfo");
+  const seconds = [8, 30];
+  const detail = [...field(1, type), ...field(2, field(1, seconds))];
+  metadata.set("grpc-status-details-bin", Buffer.from([8, 8, ...field(3, detail)]));
+  expect(await collector.send("logs", {})).toMatchObject({ outcome: "away", retryAfterMs: 30_000 });
 });
 
 it("is chosen by OpenTelemetry's variable, for each signal", () => {
