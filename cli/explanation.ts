@@ -1,5 +1,5 @@
 /** Formats a decision record for people: the request, the candidates and the attempts. */
-import { grpcStatusName } from "../core/http2/grpc.ts";
+import { statusText } from "../core/outcome.ts";
 import type { AttemptRecord, CandidateRecord, DecisionRecord } from "../core/record.ts";
 import { formatMs, stateCell } from "./format.ts";
 import type { Terminal } from "./terminal.ts";
@@ -21,7 +21,7 @@ export function explainRecord(record: DecisionRecord, style: Style): string {
 function head(record: DecisionRecord, style: Style): string {
   const { id, method, authority, path, kind, outcome, error, durationMs } = record;
   const what = kind === "tcp" ? `tcp ${authority}` : `${method} ${authority}${path}`;
-  const answer = `${outcome} ${statusOf(record)}`.trimEnd();
+  const answer = `${outcome} ${statusText(record)}`.trimEnd();
   const isFailure = error !== null || (record.grpcStatus ?? 0) !== 0;
   const { text, style: colour } = stateCell(isFailure ? "failed" : outcome);
   const painted = colour === undefined ? answer : style(colour, answer);
@@ -31,12 +31,6 @@ function head(record: DecisionRecord, style: Style): string {
     `${style("bold", printable(`${id} ${what}`))}\n` +
     `  ${text === "failed" ? style("red", `${answer}${code}`) : painted} in ${formatMs(durationMs)}, ${time}`
   );
-}
-
-/** Older agents do not report the status of gRPC calls. */
-function statusOf({ status, grpcStatus = null }: DecisionRecord | AttemptRecord): string {
-  if (grpcStatus !== null) return `gRPC ${grpcStatusName(grpcStatus)}`;
-  return status === 0 ? "" : `${status}`;
 }
 
 function facts(record: DecisionRecord): string {
@@ -102,7 +96,7 @@ function attempts(rows: readonly AttemptRecord[], style: Style): string {
       { title: "HEAD", right: true, cell: ({ headMs }) => moment(headMs) },
       { title: "END", right: true, cell: ({ endMs }) => moment(endMs) },
       { title: "OUTCOME", cell: ({ outcome }) => stateCell(outcome) },
-      { title: "STATUS", right: true, cell: (attempt) => statusOf(attempt) },
+      { title: "STATUS", right: true, cell: (attempt) => statusText(attempt) },
       {
         title: "ERROR",
         cell: ({ error, errorMessage }) =>

@@ -19,6 +19,7 @@ import type { Merged } from "./merged.ts";
 import { nodesOf } from "./nodes.ts";
 import { type JudgedService, judgeServices } from "./services.ts";
 import type { Surroundings } from "./surroundings.ts";
+import type { EdgeSum } from "./tally.ts";
 import { judge } from "./verdict.ts";
 
 /** Buckets in a point of the small charts. */
@@ -36,7 +37,6 @@ export interface Question {
   readonly drills: readonly Drill[];
   readonly asked: readonly Asked[];
   readonly notAsked: number;
-  /** In force for every service. */
   /** The policies in force for a service, in words. */
   readonly policiesOf: (service: string) => ServiceDetail["policies"];
 }
@@ -98,7 +98,7 @@ export class Answers {
       asked,
       notAsked,
       services: this.#facts.services.map((service) => this.#rowOf(service)),
-      edges: this.#edges(),
+      edges: this.#edges(this.#facts.tally.edges()),
       changes: changes.slice(-CHANGES_SHOWN).reverse(),
     };
   }
@@ -119,7 +119,9 @@ export class Answers {
     const service = services.find((each) => each.key === key);
     if (service === undefined) return undefined;
     const sights = this.#sights(service);
-    const edges = this.#edges();
+    const { tally } = this.#facts;
+    const routed = [...tally.routedEdges()].filter(({ to }) => to === key);
+    const edges = this.#edges([...tally.edges(), ...routed]);
     return {
       at,
       row: this.#rowOf(service),
@@ -130,6 +132,7 @@ export class Answers {
       callees: edges.filter(({ from }) => from === key),
       callerAgents: [...new Set(sights.map(({ caller }) => caller))].sort(),
       sights,
+      methods: tally.breakdowns.methodsOf(key, tally.seconds),
       policies: this.#question.policiesOf(key),
       findings: this.#findingsOf(key, service),
     };
@@ -143,11 +146,14 @@ export class Answers {
     return changesOf(this.#question.merged.parts());
   }
 
-  /** What concerns the service itself, or a node on which it runs. */
-  #findingsOf(key: string, { instances }: JudgedService): Finding[] {
+  /** What concerns the service itself, the one whose errors it passes on, or a node on which it runs. */
+  #findingsOf(key: string, { instances, passesOn }: JudgedService): Finding[] {
     const nodes = new Set(instances.map(({ agent }) => agent));
     return this.verdict.findings.filter(
-      ({ service, node }) => service === key || (node !== null && nodes.has(node)),
+      ({ service, node }) =>
+        service === key ||
+        (service !== null && service === passesOn) ||
+        (node !== null && nodes.has(node)),
     );
   }
 
@@ -173,9 +179,9 @@ export class Answers {
     };
   }
 
-  #edges(): Edge[] {
+  #edges(sums: Iterable<EdgeSum>): Edge[] {
     const { tally } = this.#facts;
-    return [...tally.edges()].map(({ from, to, sum }) => ({
+    return [...sums].map(({ from, to, sum }) => ({
       from,
       to,
       signals: sum.ofRequests(tally.seconds),

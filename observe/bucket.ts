@@ -17,8 +17,10 @@ export const COUNTER = {
   refused: 4,
   limited: 5,
   unretried: 6,
+  /** Requests that the service answered with 4xx, or with a gRPC code that blames the caller. */
+  rejected: 7,
 } as const;
-export const COUNTERS = 7;
+export const COUNTERS = 8;
 /** A row before it is written: the counters, then the sketch. */
 export const ROW_WIDTH = COUNTERS + SKETCH_PLACES;
 

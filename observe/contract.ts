@@ -14,7 +14,7 @@ export type Level = "ok" | "warning" | "critical";
 /** Requests in the window that ends at the moment in question. */
 export interface Signals {
   readonly rate: number;
-  /** The share that was answered with 5xx, or not at all. */
+  /** The share that failed for its callers, including those that policies refused. */
   readonly errors: number;
   /** Milliseconds; null without requests. */
   readonly p50: number | null;
@@ -142,6 +142,14 @@ export interface Sight extends Signals {
   readonly breaker: BreakerState;
 }
 
+/** The calls of one gRPC method. */
+export interface MethodRow {
+  readonly method: string;
+  readonly signals: Signals;
+  /** How those ended that did not succeed, the most frequent first. */
+  readonly endings: readonly { readonly ending: string; readonly share: number }[];
+}
+
 /** GET /v1/mesh/services/NAMESPACE/NAME?at=MS */
 export interface ServiceDetail {
   readonly at: number;
@@ -154,6 +162,7 @@ export interface ServiceDetail {
   /** The agents whose requests reach it. */
   readonly callerAgents: readonly string[];
   readonly sights: readonly Sight[];
+  readonly methods: readonly MethodRow[];
   readonly policies: readonly { readonly name: string; readonly value: string }[];
   readonly findings: readonly Finding[];
 }
@@ -243,6 +252,9 @@ export interface RequestRow {
   readonly method: string;
   readonly path: string;
   readonly status: number;
+  readonly grpcStatus: number | null;
+  /** In the eyes of its caller. */
+  readonly failed: boolean;
   readonly error: string | null;
   readonly attempts: number;
   readonly durationMs: number;

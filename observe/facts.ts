@@ -3,8 +3,9 @@ import type { Finding } from "./contract.ts";
 import type { Part } from "./part.ts";
 import type { ReportedEvent } from "./report.ts";
 import type { JudgedService } from "./services.ts";
+import type { Sum } from "./sum.ts";
 import type { KnownNode, Surroundings } from "./surroundings.ts";
-import type { Sum, Tally } from "./tally.ts";
+import type { Tally } from "./tally.ts";
 
 export interface Validity {
   readonly notBefore: number;
@@ -44,9 +45,18 @@ export interface Facts {
 export type FindingsOf = (facts: Facts) => readonly Finding[];
 
 /** When an event of this type last happened to the subject; the moment itself if it is not known. */
-export function eventTime({ events, at }: Facts, type: string, subject: string): number {
+export function eventTime(
+  { events, at }: Facts,
+  type: string,
+  subject: string,
+  service = "",
+): number {
   const found = events.findLast(
-    (event) => event.at <= at && event.type === type && event.subject === subject,
+    (event) =>
+      event.at <= at &&
+      event.type === type &&
+      event.subject === subject &&
+      event.service === service,
   );
   return found?.at ?? at;
 }

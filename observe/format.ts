@@ -1,5 +1,7 @@
 /** Numbers as people read them: two or three significant digits, always with a unit. */
 
+export { statusText } from "../core/outcome.ts";
+
 export function formatRate(perSecond: number): string {
   if (perSecond === 0) return "0/s";
   if (perSecond < 0.05) return "<0.1/s";
@@ -38,6 +40,12 @@ export function formatClock(unixMs: number, withMillis = false): string {
 export function shortService(key: string): string {
   if (key.startsWith("outside:")) return key.slice("outside:".length);
   return key.startsWith("default/") ? key.slice("default/".length) : key;
+}
+
+/** Ids are unique only within a service, so the service is added unless the id begins with it. */
+export function instanceName(service: string, id: string): string {
+  const name = shortService(service);
+  return id.startsWith(`${name}-`) ? id : `${name}/${id}`;
 }
 
 export function plural(count: number, noun: string): string {

@@ -1,9 +1,17 @@
 /**
  * Ten minutes of this agent's own traffic, in buckets of two seconds. A flow is a calling service, a
  * called one and an instance. A request with one attempt is counted at its instance; any other request
- * has a row of its own, without an instance, in addition to those of its attempts.
+ * has a row of its own, without an instance, in addition to those of its attempts. Flows are further
+ * divided by their details; agents that do not know these add the parts up.
  */
-import { isRequestErrorCode, REQUEST_ERRORS } from "../core/errors.ts";
+import { DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED } from "../core/grpc-codes.ts";
+import {
+  grpcMethodOf,
+  hasFailed,
+  hasInstanceFailed,
+  isRejected,
+  statusText,
+} from "../core/outcome.ts";
 import type { AttemptRecord, DecisionRecord } from "../core/record.ts";
 import { BucketWriter, COUNTER, COUNTERS, ROW_WIDTH } from "./bucket.ts";
 import { placeOf } from "./sketch.ts";
@@ -12,7 +20,7 @@ export const BUCKET_MS = 2_000;
 export const BUCKETS = 300;
 /** Further flows are counted together. */
 const FLOWS_MAX = 2_048;
-/** Unknown names may take half of them: any program can make up new ones. */
+/** Unknown names and methods may take half of them: any program can make up new ones. */
 const UNKNOWN_FLOWS_MAX = FLOWS_MAX / 2;
 
 /** The caller of requests whose program is not known as an instance. */
@@ -22,11 +30,28 @@ export const OUTSIDE = "outside:";
 /** Caller and destination of flows for which there is no room. */
 export const OTHER = "other";
 
-/** A client that gives up earlier says nothing about the service. */
+/** A client that gives up earlier says nothing about the instance. */
 const PATIENCE_MS = 1_000;
+const NO_ATTEMPTS: readonly AttemptRecord[] = [];
 const NOT_REACHED: ReadonlySet<string> = new Set(["unreachable", "link_reset"]);
 
-export interface FlowName {
+/** The ending of a request whose caller gave up waiting. */
+const TIMED_OUT = "a timeout of the caller";
+
+/** Each is "" where it does not apply. */
+interface FlowDetails {
+  /** The service that the caller addressed, and the rule of its route, if a route chose the destination. */
+  readonly parent: string;
+  readonly rule: string;
+  /** Of gRPC calls. */
+  readonly method: string;
+  /** Of requests that did not succeed: "503", "gRPC INTERNAL", or an error of the mesh. */
+  readonly ending: string;
+}
+
+const PLAIN: FlowDetails = { parent: "", rule: "", method: "", ending: "" };
+
+export interface FlowName extends FlowDetails {
   readonly from: string;
   /** "namespace/name", or OUTSIDE and a host name. */
   readonly to: string;
@@ -49,7 +74,7 @@ interface Flow extends NumberedFlow {
 export type ClosedBucket = readonly [bucket: number, rows: Uint8Array];
 
 export class History {
-  /** By caller, destination and instance. */
+  /** By caller, destination, and instance with details. */
   readonly #flows = new Map<string, Map<string, Map<string, Flow>>>();
   readonly #closed = new Map<number, Uint8Array>();
   readonly #writer = new BucketWriter();
@@ -67,25 +92,31 @@ export class History {
   }
 
   onRecord(record: DecisionRecord, from: string): void {
-    // Actor calls are only sampled, so no rates follow from them.
-    if (record.kind === "actor") return;
     const to = record.destination === "mesh" ? servingService(record) : OUTSIDE + record.service;
-    const { attempts } = record;
+    // Only a sample of actor calls has records, so their attempts would misrepresent the hosts.
+    const attempts = record.kind === "actor" ? NO_ATTEMPTS : record.attempts;
+    const details = detailsOf(record);
     const [only] = attempts;
     if (attempts.length === 1 && only !== undefined) {
-      const flow = this.#flowOf(from, to, only.instance, only.agentName, false);
+      const flow = this.#flowOf(from, to, only.instance, only.agentName, details, false);
       countAttempt(flow.row, only, record);
       countRequest(flow.row, record);
       return;
     }
-    const isUnknown = record.error === "unknown_service";
-    const flow = this.#flowOf(from, to, "", "", isUnknown);
+    const isUnknown = record.error === "unknown_service" || record.error === "not_hosted";
+    const flow = this.#flowOf(from, to, "", "", details, isUnknown);
     countRequest(flow.row, record);
     countLatency(flow.row, record.headMs ?? record.durationMs);
     for (const attempt of attempts) {
-      const { row } = this.#flowOf(from, to, attempt.instance, attempt.agentName, false);
+      const { row } = this.#flowOf(from, to, attempt.instance, attempt.agentName, PLAIN, false);
       countAttempt(row, attempt, record);
     }
+  }
+
+  /** Counts successful actor calls that have no record. */
+  onUnrecorded(to: string, calls: number): void {
+    const { row } = this.#flowOf(CLIENTS, to, "", "", PLAIN, false);
+    row[COUNTER.requests] = (row[COUNTER.requests] as number) + calls;
   }
 
   /** Closes the bucket once its time has passed. */
@@ -118,8 +149,9 @@ export class History {
     for (const byDestination of this.#flows.values()) {
       for (const byInstance of byDestination.values()) {
         for (const flow of byInstance.values()) {
-          const { from, to, instance, agent } = flow;
-          if (flow.id > id) found.push({ id: flow.id, from, to, instance, agent });
+          if (flow.id <= id) continue;
+          const { row, usedIn, ...name } = flow;
+          found.push(name);
         }
       }
     }
@@ -145,16 +177,28 @@ export class History {
     this.#closed.set(this.#bucket, this.#writer.finish());
   }
 
-  #flowOf(from: string, to: string, instance: string, agent: string, isUnknown: boolean): Flow {
-    const byInstance = this.#flows.get(from)?.get(to);
-    let flow = byInstance?.get(instance);
+  #flowOf(
+    from: string,
+    to: string,
+    instance: string,
+    agent: string,
+    details: FlowDetails,
+    isUnknown: boolean,
+  ): Flow {
+    const { parent, rule, method, ending } = details;
+    const key = details === PLAIN ? instance : `${instance} ${parent} ${rule} ${method} ${ending}`;
+    let flow = this.#flows.get(from)?.get(to)?.get(key);
     // An instance that another agent has taken over is another flow.
     if (flow === undefined || flow.agent !== agent) {
-      const flowsMax = isUnknown ? UNKNOWN_FLOWS_MAX : FLOWS_MAX;
-      if (flow === undefined && this.#count >= flowsMax && from !== OTHER) {
-        return this.#flowOf(OTHER, OTHER, "", "", false);
+      const isCrowded = flow === undefined && this.#count >= UNKNOWN_FLOWS_MAX;
+      if (isCrowded && (method !== "" || ending !== "")) {
+        const coarse = parent === "" ? PLAIN : { ...PLAIN, parent, rule };
+        return this.#flowOf(from, to, instance, agent, coarse, isUnknown);
       }
-      flow = this.#addFlow(from, to, instance, agent);
+      if (isCrowded && (isUnknown || this.#count >= FLOWS_MAX) && from !== OTHER) {
+        return this.#flowOf(OTHER, OTHER, "", "", PLAIN, false);
+      }
+      flow = this.#addFlow(key, { from, to, instance, agent, parent, rule, method, ending });
     }
     if (flow.usedIn !== this.#bucket) {
       flow.usedIn = this.#bucket;
@@ -163,15 +207,16 @@ export class History {
     return flow;
   }
 
-  #addFlow(from: string, to: string, instance: string, agent: string): Flow {
+  #addFlow(key: string, name: FlowName): Flow {
+    const { from, to } = name;
     const byDestination = this.#flows.get(from) ?? new Map<string, Map<string, Flow>>();
     const byInstance = byDestination.get(to) ?? new Map<string, Flow>();
     this.#flows.set(from, byDestination.set(to, byInstance));
-    if (!byInstance.has(instance)) this.#count += 1;
+    if (!byInstance.has(key)) this.#count += 1;
     this.#lastId += 1;
     const row = new Uint32Array(ROW_WIDTH);
-    const flow = { id: this.#lastId, from, to, instance, agent, row, usedIn: -1 };
-    byInstance.set(instance, flow);
+    const flow = { id: this.#lastId, ...name, row, usedIn: -1 };
+    byInstance.set(key, flow);
     return flow;
   }
 
@@ -196,39 +241,53 @@ export function servingService({ service, route }: DecisionRecord): string {
   return route?.backend ?? service;
 }
 
-/** Whether a request failed in the eyes of its caller. */
-function hasFailed(record: DecisionRecord): boolean {
-  const { outcome, status, error, headMs, durationMs } = record;
-  if (outcome === "canceled") return headMs === null && durationMs >= PATIENCE_MS;
-  return status >= 500 || error === "unknown_service" || (outcome === "failed" && status === 0);
+function isPlainSuccess({ outcome, status, grpcStatus }: DecisionRecord): boolean {
+  return outcome === "answered" && status < 400 && (grpcStatus ?? 0) === 0;
+}
+
+function detailsOf(record: DecisionRecord): FlowDetails {
+  const { route, service, grpcStatus } = record;
+  if (route === null && grpcStatus === null && isPlainSuccess(record)) return PLAIN;
+  const isRouted = route !== null && route.backend !== null;
+  return {
+    parent: isRouted ? service : "",
+    rule: isRouted ? (route.rule ?? "") : "",
+    method: grpcMethodOf(record),
+    ending: endingOf(record),
+  };
+}
+
+function endingOf(record: DecisionRecord): string {
+  if (!hasFailed(record) && !isRejected(record)) return "";
+  return record.outcome === "canceled" ? TIMED_OUT : (record.error ?? statusText(record));
 }
 
 function countRequest(row: Uint32Array, record: DecisionRecord): void {
   increment(row, COUNTER.requests);
-  const { status, error } = record;
-  if (status < 400 && record.outcome === "answered") return;
-  if (error !== null && status === 403) increment(row, COUNTER.refused);
-  if (error === "overloaded" || status === 429) increment(row, COUNTER.limited);
+  if (isPlainSuccess(record)) return;
+  const { status, grpcStatus, error } = record;
+  if (isRejected(record)) increment(row, COUNTER.rejected);
   if (!hasFailed(record)) return;
   increment(row, COUNTER.errors);
+  if (error !== null && status === 403) increment(row, COUNTER.refused);
+  if (error === "overloaded" || status === 429 || grpcStatus === RESOURCE_EXHAUSTED) {
+    increment(row, COUNTER.limited);
+  }
   if (record.notRetried !== null && record.retryTokens < 1) increment(row, COUNTER.unretried);
 }
 
 function countAttempt(row: Uint32Array, attempt: AttemptRecord, record: DecisionRecord): void {
-  const { outcome, status, error, startMs, headMs, endMs } = attempt;
+  const { outcome, grpcStatus, error, startMs, headMs, endMs } = attempt;
   const waitedMs = (headMs ?? endMs ?? record.durationMs) - startMs;
   countLatency(row, waitedMs);
   // If only the attempt was canceled, another one was faster: that shows in the latency.
   const isGivenUp = outcome === "canceled" && record.outcome === "canceled";
-  const isSilent = isGivenUp && headMs === null && waitedMs >= PATIENCE_MS;
-  const isFailure = status >= 500 || (outcome === "failed" && !isRefusal(error));
-  if (isFailure || isSilent) increment(row, COUNTER.failures);
+  const isLate =
+    record.grpcStatus === DEADLINE_EXCEEDED || (headMs === null && waitedMs >= PATIENCE_MS);
+  // Like 429, RESOURCE_EXHAUSTED reports a limit.
+  const isFailure = hasInstanceFailed(attempt) && grpcStatus !== RESOURCE_EXHAUSTED;
+  if (isFailure || (isGivenUp && isLate)) increment(row, COUNTER.failures);
   if (error !== null && NOT_REACHED.has(error)) increment(row, COUNTER.unreached);
-}
-
-/** The request was at fault, or its caller: not admitted, over a limit, malformed. */
-function isRefusal(error: string | null): boolean {
-  return error !== null && isRequestErrorCode(error) && REQUEST_ERRORS[error].status < 500;
 }
 
 function countLatency(row: Uint32Array, ms: number): void {

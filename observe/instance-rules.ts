@@ -1,14 +1,24 @@
 /** Single instances that fail, are slow, fail their check, or were registered twice. */
 import type { Finding } from "./contract.ts";
 import { eventTime, type Facts, type FindingsOf, isSilent } from "./facts.ts";
-import { formatDuration, formatRate, formatShare, listNames, plural } from "./format.ts";
+import {
+  formatDuration,
+  formatRate,
+  formatShare,
+  instanceName,
+  listNames,
+  plural,
+} from "./format.ts";
 import { type JudgedInstance, type JudgedService, levelOf, medianOf } from "./services.ts";
+import { symptomsOf } from "./symptoms.ts";
 
 const AVOIDED_ERRORS_MAX = 0.01;
 
 export const instanceFindings: FindingsOf = (facts) => {
   const nodes = new Map(facts.surroundings.nodes.map((node) => [node.name, node]));
-  return facts.services.flatMap((service) =>
+  // Actors are bound to their hosts, so a host cannot be compared with the others.
+  const services = facts.services.filter(({ protocol }) => protocol !== "actor");
+  return services.flatMap((service) =>
     service.instances.flatMap((instance) => {
       const node = nodes.get(instance.agent);
       // A node's problem is reported once, and not again for each of its instances.
@@ -41,6 +51,7 @@ function aboutOf(service: JudgedService, rule: Finding["rule"], { id }: JudgedIn
 
 function failing(service: JudgedService, instance: JudgedInstance, facts: Facts): Finding {
   const { signals, id, agent, brokenAt } = instance;
+  const name = instanceName(service.key, id);
   const share = formatShare(signals.errors);
   // Agents avoid it before its failures are counted, or because it does not answer in time.
   const isAvoided = !instance.isFailing && signals.errors < AVOIDED_ERRORS_MAX;
@@ -61,11 +72,13 @@ function failing(service: JudgedService, instance: JudgedInstance, facts: Facts)
     level: levelOf(service.signals) === "critical" ? "critical" : "warning",
     since: facts.troubleSince("failures", service.key, id),
     title: isAvoided
-      ? `${id} is avoided: it failed, or did not answer in time`
-      : `${id} fails ${share} of its requests`,
+      ? `${name} is avoided: it failed, or did not answer in time`
+      : `${name} fails ${share} of its requests`,
     brief: isAvoided ? `${id}: avoided` : `${id}: ${share} errors`,
-    reason: `${compare(others)}${differs(instance, others)} ${whole}${avoided}`,
-    remedy: `On ${agent}: grapevine maintenance on ${service.name} --instance ${id}`,
+    reason: `${compare(others)}${differs(instance, others)} ${whole}${avoided}${symptomsOf(service, facts)}`,
+    remedy: instance.hasStandIn
+      ? `On ${agent}: grapevine maintenance on ${service.name} --instance ${id}`
+      : `Read the log of ${service.name} on ${agent}. Keep it in service: no other instance can take its requests`,
   };
 }
 
@@ -95,7 +108,7 @@ function slow(service: JudgedService, instance: JudgedInstance, facts: Facts): F
     ...aboutOf(service, "slow_instance", instance),
     level: "warning",
     since: facts.slowSince(service.key, id, (latencyMs ?? 0) / 2),
-    title: `${id} is slow: ${formatDuration(latencyMs)}, the others ${formatDuration(usualMs)}`,
+    title: `${instanceName(service.key, id)} is slow: ${formatDuration(latencyMs)}, the others ${formatDuration(usualMs)}`,
     brief: `${id}: ${formatDuration(latencyMs)}`,
     reason: `Callers avoid it: it gets ${share} of the requests.${differs(instance, others)}`,
     remedy: `Check CPU, disk and garbage collection on ${agent}`,
@@ -109,8 +122,8 @@ function failingCheck(service: JudgedService, instance: JudgedInstance, facts: F
   return {
     ...aboutOf(service, "failing_check", instance),
     level: "warning",
-    since: eventTime(facts, "instance.failing", id),
-    title: `${id} fails its health check`,
+    since: eventTime(facts, "instance.failing", id, service.key),
+    title: `${instanceName(service.key, id)} fails its health check`,
     brief: `${id}: check fails`,
     reason: `It gets no requests. ${passing} of ${plural(instances.length, "instance")} of ${service.name} ${passing === 1 ? "is" : "are"} healthy.`,
     remedy: `On ${agent}: start the server at ${address}; traffic resumes automatically`,
@@ -128,8 +141,8 @@ function conflicting(
   return {
     ...aboutOf(service, "conflict", instance),
     level: "warning",
-    since: eventTime(facts, "instance.conflict", id),
-    title: `${id} is registered on two nodes`,
+    since: eventTime(facts, "instance.conflict", id, service.key),
+    title: `${instanceName(service.key, id)} is registered on two nodes`,
     brief: `${id}: registered twice`,
     reason: `${winner?.agent ?? "Another node"} has the same instance id and gets the requests; the instance on ${agent} gets none.`,
     remedy: `On ${agent}: grapevine deregister ${service.name} --instance ${id}, and register it under another id`,

@@ -9,7 +9,8 @@ import { BUCKET_MS, BUCKETS, CLIENTS, type FlowName } from "./history.ts";
 import { Part } from "./part.ts";
 import type { AgentReport } from "./report.ts";
 import { SharedTexts } from "./shared-texts.ts";
-import { Sum, Tally } from "./tally.ts";
+import { Sum } from "./sum.ts";
+import { Tally } from "./tally.ts";
 
 /** Beyond this the oldest buckets of all agents are dropped: with all the rest it is about 64 MiB. */
 const BYTES_MAX = 48 * 1024 * 1024;
@@ -165,9 +166,9 @@ export class Merged {
     const sums = Array.from({ length: this.until - begin }, () => new Sum());
     for (const part of this.#parts.values()) {
       for (const at of sums.keys()) {
-        part.read(begin + at, this.#reader, ({ to }) => {
-          const isOwn = to === service && (this.#reader.counters[COUNTER.requests] as number) > 0;
-          if (!isOwn) return;
+        part.read(begin + at, this.#reader, ({ to, parent }) => {
+          const isOwn = to === service || parent === service;
+          if (!isOwn || this.#reader.counters[COUNTER.requests] === 0) return;
           // Each point of latency and errors covers several buckets.
           for (const sum of sums.slice(at, at + QUANTILE_BUCKETS)) sum.add(this.#reader);
         });
@@ -221,11 +222,13 @@ export class Merged {
     return sum;
   }
 
-  #count({ from, to }: FlowName, bucket: number): void {
+  #count({ from, to, parent }: FlowName, bucket: number): void {
     const requests = this.#reader.counters[COUNTER.requests] as number;
     if (requests === 0) return;
     const errors = this.#reader.counters[COUNTER.errors] as number;
-    for (const key of from === CLIENTS ? [to, CLIENTS] : [to]) {
+    const keys = from === CLIENTS ? [to, CLIENTS] : [to];
+    if (parent !== "" && parent !== to) keys.push(parent);
+    for (const key of keys) {
       const trend = this.#trends.get(key) ?? {
         requests: new Uint32Array(BUCKETS),
         errors: new Uint32Array(BUCKETS),

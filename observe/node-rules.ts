@@ -1,7 +1,7 @@
 /** Nodes that are gone, do not answer, cannot be reached, disagree, or are about to fail. */
 import type { Finding } from "./contract.ts";
 import { eventTime, type Facts, type FindingsOf, isSilent } from "./facts.ts";
-import { formatDuration, listNames, plural } from "./format.ts";
+import { formatDuration, instanceName, listNames, plural } from "./format.ts";
 import type { Part } from "./part.ts";
 import { isDetoured } from "./reach-rules.ts";
 import type { KnownNode } from "./surroundings.ts";
@@ -55,8 +55,8 @@ function gone(node: KnownNode, facts: Facts): Finding | undefined {
     };
   }
   if (state !== "dead") return undefined;
-  const lost = facts.services.flatMap(({ instances }) =>
-    instances.filter(({ agent }) => agent === name).map(({ id }) => id),
+  const lost = facts.services.flatMap(({ key, instances }) =>
+    instances.filter(({ agent }) => agent === name).map(({ id }) => instanceName(key, id)),
   );
   const loss = lost.length === 0 ? "" : `${listNames(lost)} went down with it. `;
   return {

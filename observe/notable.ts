@@ -3,6 +3,7 @@
  * 99th percentile of their service. The percentile is followed with one number for each service: it
  * rises by 99 parts when a request takes longer, and sinks by one when it does not.
  */
+import { hasFailed } from "../core/outcome.ts";
 import type { DecisionRecord } from "../core/record.ts";
 
 const RISE = 0.099;
@@ -21,8 +22,7 @@ export class NotableRequests {
   /** Call it once for each request. */
   isNotable(record: DecisionRecord): boolean {
     const isSlow = this.#isSlow(record);
-    const { attempts, outcome, status } = record;
-    return isSlow || attempts.length > 1 || outcome === "failed" || status >= 500;
+    return isSlow || record.attempts.length > 1 || hasFailed(record);
   }
 
   #isSlow({ kind, service, headMs, durationMs }: DecisionRecord): boolean {

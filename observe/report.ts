@@ -15,6 +15,8 @@ const VERSION = 1;
 const ANSWER_BYTES_MAX = 224 * 1024;
 const FLOW_BYTES_MAX = 96 * 1024;
 const BUCKET_OVERHEAD = 12;
+/** The names of the fields, and their lengths. */
+const FLOW_OVERHEAD = 72;
 const EVENTS_MAX = 200;
 const ROWS_MAX = 500;
 
@@ -119,7 +121,7 @@ function takeFlows(all: readonly NumberedFlow[]) {
   let bytes = 0;
   const flows: NumberedFlow[] = [];
   for (const flow of all) {
-    bytes += flow.from.length + flow.to.length + flow.instance.length + flow.agent.length + 40;
+    bytes += Object.values(flow).join().length + FLOW_OVERHEAD;
     if (bytes > FLOW_BYTES_MAX) return { flows, hasMoreFlows: true };
     flows.push(flow);
   }
@@ -199,7 +201,17 @@ const breaker = row<BrokenInstance>({
 const detour = row({ agent: text, ms: count });
 const waiting = row({ agent: text, count });
 const activations = row({ service: text, instance: text, count });
-const flow = row<NumberedFlow>({ id: count, from: text, to: text, instance: text, agent: text });
+const flow = row<NumberedFlow>({
+  id: count,
+  from: text,
+  to: text,
+  instance: text,
+  agent: text,
+  parent: or(text, ""),
+  rule: or(text, ""),
+  method: or(text, ""),
+  ending: or(text, ""),
+});
 const event = row<ReportedEvent>({
   seq: count,
   at: count,

@@ -1,9 +1,11 @@
 /** What is wrong with a service as a whole: no instance, errors everywhere, limits, refused callers. */
+import { isActorService } from "../core/actors/definition.ts";
 import type { Finding } from "./contract.ts";
 import type { Facts, FindingsOf } from "./facts.ts";
 import { formatRate, formatShare, listNames, plural, shortService } from "./format.ts";
 import type { ReportedEvent } from "./report.ts";
 import { type JudgedService, levelOf } from "./services.ts";
+import { commonFailure, symptomsOf } from "./symptoms.ts";
 
 /** Requests in half a minute; fewer may be chance. */
 const TELLING_REQUESTS = 3;
@@ -14,6 +16,15 @@ const LOSSES: ReadonlySet<string> = new Set([
   "member.dead",
   "member.left",
   "member.maintenance",
+]);
+
+/** Errors with which the mesh answers before it looks for an instance. */
+const UNROUTED: ReadonlySet<string> = new Set([
+  "no_route",
+  "misdirected",
+  "bad_request",
+  "unsupported",
+  "loop_detected",
 ]);
 
 export const serviceFindings: FindingsOf = (facts) =>
@@ -30,11 +41,18 @@ export const serviceFindings: FindingsOf = (facts) =>
 function withoutInstance(service: JudgedService, facts: Facts): Finding | undefined {
   const { key, name, kind, instances, signals, isKnown } = service;
   if (kind !== "service" || instances.some(({ state }) => state === "passing")) return undefined;
+  const { sum } = service;
+  // Its routes serve its callers, or it is they that fail them.
+  const isRouted =
+    signals.rate > 0 &&
+    sum.errors === 0 &&
+    facts.tally.addressed.get(key)?.requests !== sum.requests;
+  if (isRouted || UNROUTED.has(commonFailure(service, facts))) return undefined;
   const about = { service: key, node: null };
   const since = signals.rate > 0 ? facts.troubleSince("errors", key) : lostSince(service, facts);
   if (!isKnown) {
     // Routes may answer requests to Gateways and to services without instances.
-    if (service.sum.errors < TELLING_REQUESTS) return undefined;
+    if (sum.errors - sum.refused - sum.limited < TELLING_REQUESTS) return undefined;
     const callers = callersOf(key, facts, ({ errors }) => errors > 0);
     return {
       ...about,
@@ -45,7 +63,9 @@ function withoutInstance(service: JudgedService, facts: Facts): Finding | undefi
       title: `No agent offers ${name}`,
       brief: "no agent offers it",
       reason: `${formatRate(signals.rate)} from ${callers} fail.`,
-      remedy: `Correct the name, or: grapevine register ${name} --port PORT`,
+      remedy: isActorService(key)
+        ? "Correct the name, or start a program that hosts it; see: grapevine actors"
+        : `Correct the name, or: grapevine register ${name} --port PORT`,
     };
   }
   // A service that was taken down together with its hosts is reported only if it is still called.
@@ -66,8 +86,10 @@ function withoutInstance(service: JudgedService, facts: Facts): Finding | undefi
     level: "critical",
     title: `${name} has no healthy instance`,
     brief: "no healthy instance",
-    reason: `${why} Every request to it gets a 503.`,
-    remedy: `Start an instance; see: grapevine services ${name}`,
+    reason: `${why} Every request to it fails.`,
+    remedy: isActorService(key)
+      ? "Start a program that hosts it; see: grapevine actors"
+      : `Start an instance; see: grapevine services ${name}`,
   };
 }
 
@@ -80,13 +102,15 @@ function lostSince({ instances }: JudgedService, { events, at }: Facts): number 
 
 /** All instances alike: the cause is what they share. */
 function failing(service: JudgedService, facts: Facts): Finding | undefined {
-  const { key, name, kind, instances, signals, passesOn } = service;
+  const { key, name, kind, instances, sum, passesOn, protocol } = service;
+  const signals = sum.ofBreakdowns(facts.tally.seconds);
   const level = levelOf(signals);
   if (level === "ok" || passesOn !== null) return undefined;
-  if (instances.some(({ isFailing, brokenAt }) => isFailing || brokenAt > 0)) return undefined;
-  const isOutside = kind === "outside";
+  const isBlamed = instances.some(({ isFailing, brokenAt }) => isFailing || brokenAt > 0);
+  if (isBlamed && protocol !== "actor") return undefined;
+  const { reason, remedy } = diagnose(service, facts);
   return {
-    service: isOutside ? null : key,
+    service: kind === "outside" ? null : key,
     node: null,
     since: facts.troubleSince("errors", key),
     id: `service_errors ${key}`,
@@ -94,12 +118,33 @@ function failing(service: JudgedService, facts: Facts): Finding | undefined {
     level,
     title: `${name} fails ${formatShare(signals.errors)} of its requests`,
     brief: `${formatShare(signals.errors)} errors`,
-    reason: isOutside
-      ? `It is outside the mesh, and called by ${callersOf(key, facts, ({ errors }) => errors > 0)}.`
-      : `Its ${plural(instances.length, "instance")} fail${instances.length === 1 ? "s" : " alike"}: the cause is in what they share, such as a release or a database.`,
-    remedy: isOutside
-      ? "Ask its operator, and see: grapevine explain --last 20"
-      : `Read the log of ${instances[0]?.id ?? name} on ${instances[0]?.agent ?? "its host"}`,
+    reason: `${reason}${symptomsOf(service, facts)}`,
+    remedy,
+  };
+}
+
+function diagnose(service: JudgedService, facts: Facts): Pick<Finding, "reason" | "remedy"> {
+  const { key, name, kind, instances } = service;
+  const callers = callersOf(key, facts, ({ errors }) => errors > 0);
+  if (kind === "outside") {
+    return {
+      reason: `It is outside the mesh, and called by ${callers}.`,
+      remedy: "Ask its operator, and see: grapevine explain --last 20",
+    };
+  }
+  const [first] = instances;
+  if (first === undefined || UNROUTED.has(commonFailure(service, facts))) {
+    return {
+      reason: `These requests of ${callers} reach no instance.`,
+      remedy: "Correct the caller or the route; for the reason: grapevine explain --last 20",
+    };
+  }
+  return {
+    reason:
+      instances.length === 1
+        ? "It has only one instance."
+        : `Its ${instances.length} instances fail alike: the cause is in what they share, such as a release or a database.`,
+    remedy: `Read the log of ${name} on ${first.agent}`,
   };
 }
 
@@ -122,6 +167,9 @@ function unretried({ key, name, sum }: JudgedService, facts: Facts): Finding | u
 function limited({ key, name, sum, instances }: JudgedService, facts: Facts): Finding | undefined {
   if (sum.limited < TELLING_REQUESTS) return undefined;
   const callers = callersOf(key, facts, (each) => each.limited > 0);
+  // A RateLimit holds for the service as a whole, however many instances it has.
+  const isPolicy =
+    facts.tally.breakdowns.commonEnding(key, (each) => each.limited) === "rate_limited";
   return {
     service: key,
     node: null,
@@ -131,8 +179,10 @@ function limited({ key, name, sum, instances }: JudgedService, facts: Facts): Fi
     level: sum.limited / sum.requests >= 0.1 ? "critical" : "warning",
     title: `${name} has reached a limit`,
     brief: "limit reached",
-    reason: `${plural(sum.limited, "request")} of ${callers} ${sum.limited === 1 ? "was" : "were"} refused in the last ${facts.tally.seconds} s: too many at once, or more than the service allows.`,
-    remedy: `Slow ${callers} down, or add instances: ${name} has ${instances.length}`,
+    reason: `${plural(sum.limited, "request")} of ${callers} ${sum.limited === 1 ? "was" : "were"} refused in the last ${facts.tally.seconds} s: ${isPolicy ? "more than a RateLimit allows" : "too many at once, or more than the service allows"}.`,
+    remedy: isPolicy
+      ? `Slow ${callers} down, or raise the limit; see: grapevine policy get`
+      : `Slow ${callers} down, or add instances: ${name} has ${instances.length}`,
   };
 }
 
@@ -152,7 +202,7 @@ export const refusalFindings: FindingsOf = (facts) =>
         level: "warning",
         title: `Requests from ${caller} to ${name} are refused`,
         brief: `refuses ${caller}`,
-        reason: `${plural(sum.refused, "request")} ${sum.refused === 1 ? "was" : "were"} answered with 403 in the last ${facts.tally.seconds} s.`,
+        reason: `${plural(sum.refused, "request")} ${sum.refused === 1 ? "was" : "were"} refused by a policy in the last ${facts.tally.seconds} s.`,
         remedy: `Allow it, or stop the caller; for the reason: grapevine explain --last 20`,
       };
     });

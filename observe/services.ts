@@ -1,10 +1,13 @@
 /** The services of the mesh with their signals, and the instance or other service that causes their problems. */
+import { actorTypeOf, isActorService } from "../core/actors/definition.ts";
+import type { ServiceKey } from "../core/types.ts";
 import type { InstanceRow, Level, ServiceKind, Signals } from "./contract.ts";
 import { shortService } from "./format.ts";
 import { CLIENTS, OTHER, OUTSIDE } from "./history.ts";
 import type { BrokenInstance } from "./report.ts";
+import { Sum } from "./sum.ts";
 import type { KnownInstance, Surroundings } from "./surroundings.ts";
-import { isCut, Sum, type Tally } from "./tally.ts";
+import { isCut, type Tally } from "./tally.ts";
 
 /** An instance is to blame if it fails this many times as often as the others. */
 const OUTLIER = 3;
@@ -13,6 +16,7 @@ const SLOW_TIMES = 4;
 const SLOW_MS_MIN = 30;
 /** The part of its errors or its time that a service must get from others not to be blamed. */
 const EXPLAINED = 0.6;
+const RARE_ERRORS = 0.01;
 
 export interface JudgedInstance extends InstanceRow {
   readonly isStarting: boolean;
@@ -21,6 +25,8 @@ export interface JudgedInstance extends InstanceRow {
   /** It fails far more than the others. */
   readonly isFailing: boolean;
   readonly isSlow: boolean;
+  /** Another instance works, and can take its requests. */
+  readonly hasStandIn: boolean;
   /** Of the last seconds, if there were enough attempts. */
   readonly latencyMs: number | null;
 }
@@ -32,7 +38,9 @@ export interface JudgedService {
   readonly protocol: string;
   readonly level: Level;
   readonly passesOn: string | null;
+  /** As its callers see it, wherever its routes send them. */
   readonly signals: Signals;
+  /** The requests that were meant for its own instances. */
   readonly sum: Sum;
   readonly instances: readonly JudgedInstance[];
   /** The view has it. */
@@ -41,7 +49,7 @@ export interface JudgedService {
 
 /** Errors are rare, or they are few. */
 export function levelOf({ errors, rate }: Signals): Level {
-  if (rate * errors < 0.1 || errors < 0.01) return "ok";
+  if (rate * errors < 0.1 || errors < RARE_ERRORS) return "ok";
   return errors >= 0.1 ? "critical" : "warning";
 }
 
@@ -50,13 +58,13 @@ export function judgeServices(
   tally: Tally,
   breakers: readonly BrokenInstance[],
 ): JudgedService[] {
-  const keys = new Set([...services.keys(), ...tally.services.keys()]);
+  const keys = new Set([...services.keys(), ...tally.addressed.keys()]);
   // An agent that cannot reach a node opens its breakers for all that is there.
   const cutOff = new Set([...tally.reaches.values()].filter(isCut).map(({ to }) => to));
   const judged = [...keys].flatMap((key): JudgedService[] => {
     const known = services.get(key);
-    // Actor types have no traffic of their own here.
-    if (known?.protocol === "actor") return [];
+    // Actor types have a page of their own, and are listed here only while they are called.
+    if (known?.protocol === "actor" && !tally.services.has(key)) return [];
     const instances = known?.instances ?? [];
     const broken = breakers.filter(({ service, instance }) => {
       const node = instances.find(({ id }) => id === instance)?.agent ?? "";
@@ -92,15 +100,18 @@ function judgeService(
   broken: readonly BrokenInstance[],
 ): JudgedService {
   const sum = tally.services.get(key) ?? new Sum();
-  const signals = sum.ofRequests(tally.seconds);
-  const passesOn = causeOf(key, sum, tally);
-  const instances = judgeInstances(key, known, tally, broken, passesOn !== null);
+  const whole = tally.addressed.get(key) ?? sum;
+  const signals = whole.ofRequests(tally.seconds);
+  const cause = causeOf(key, sum, tally);
+  const isOwnFault = cause === null && levelOf(sum.ofRequests(tally.seconds)) !== "ok";
+  const passesOn = isOwnFault ? null : (cause ?? failingBackendOf(key, tally));
+  const instances = judgeInstances(key, known, tally, broken, cause !== null);
   const worst = instances.some(({ level }) => level !== "ok") ? "warning" : "ok";
   const own = levelOf(signals);
   const isOutside = key.startsWith(OUTSIDE) || key === OTHER;
   return {
     key,
-    name: shortService(key),
+    name: isActorService(key) ? `actor ${actorTypeOf(key as ServiceKey)}` : shortService(key),
     kind: isOutside ? "outside" : "service",
     protocol: protocol ?? "",
     level: passesOn !== null ? "warning" : own === "ok" ? worst : own,
@@ -124,6 +135,14 @@ function causeOf(key: string, { errors }: Sum, tally: Tally): string | null {
   return worst.to;
 }
 
+/** The backend with the most errors among those to which the routes of a service send requests. */
+function failingBackendOf(key: string, tally: Tally): string | null {
+  const failing = tally
+    .routes()
+    .filter(({ parent, backend, sum }) => parent === key && backend !== key && sum.errors > 0);
+  return failing.sort((one, other) => other.sum.errors - one.sum.errors)[0]?.backend ?? null;
+}
+
 function judgeInstances(
   service: string,
   known: readonly KnownInstance[],
@@ -136,6 +155,7 @@ function judgeInstances(
     const signals = whole.ofAttempts(tally.seconds);
     return { instance, signals, latencyMs: tally.latencyMs(service, instance.id) };
   });
+  const isBroken = ({ id }: KnownInstance) => broken.some(({ instance }) => instance === id);
   return rows.map((row) => {
     const { instance, signals, latencyMs } = row;
     const isPassing = instance.state === "passing";
@@ -153,9 +173,21 @@ function judgeInstances(
       brokenAt,
       isFailing,
       isSlow,
+      hasStandIn: peers.some(
+        (peer) =>
+          canReplace(peer.instance, instance) &&
+          !isBroken(peer.instance) &&
+          OUTLIER * peer.signals.errors <= Math.max(signals.errors, RARE_ERRORS),
+      ),
       level: levelOfInstance(instance, isFailing && levelOf(signals) === "critical", isTroubled),
     };
   });
+}
+
+/** A policy may confine callers to their region. */
+function canReplace(peer: KnownInstance, { region, ports }: KnownInstance): boolean {
+  const isRouted = peer.weight > 0 && !peer.conflict && peer.region === region;
+  return isRouted && ports.every((port) => peer.ports.includes(port));
 }
 
 function levelOfInstance(

@@ -34,6 +34,8 @@ export interface KnownInstance {
   readonly region: string;
   readonly version: string;
   readonly address: string;
+  readonly ports: readonly number[];
+  readonly weight: number;
   readonly state: InstanceState;
   readonly conflict: boolean;
   readonly isStarting: boolean;
@@ -130,6 +132,8 @@ function instanceAt(
     region: instance.region,
     version: instance.version,
     address: instance.address,
+    ports: instance.ports,
+    weight: instance.weight,
     state,
     conflict: instance.conflict,
     isStarting: (at ?? nowMs) - startedAt < STARTING_MS,

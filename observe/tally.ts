@@ -1,58 +1,21 @@
 /** Sums over a window of the merged history: by service, by instance, and between services and nodes. */
+
+import { Breakdowns } from "./breakdowns.ts";
 import { type BucketReader, COUNTER } from "./bucket.ts";
-import type { Signals } from "./contract.ts";
 import { CLIENTS, type FlowName } from "./history.ts";
-import { Sketch } from "./sketch.ts";
-
-export class Sum {
-  requests = 0;
-  errors = 0;
-  failures = 0;
-  unreached = 0;
-  refused = 0;
-  limited = 0;
-  unretried = 0;
-  readonly sketch = new Sketch();
-
-  add({ counters, places, counts, placesLength }: BucketReader): void {
-    this.requests += counters[COUNTER.requests] as number;
-    this.errors += counters[COUNTER.errors] as number;
-    this.failures += counters[COUNTER.failures] as number;
-    this.unreached += counters[COUNTER.unreached] as number;
-    this.refused += counters[COUNTER.refused] as number;
-    this.limited += counters[COUNTER.limited] as number;
-    this.unretried += counters[COUNTER.unretried] as number;
-    for (let at = 0; at < placesLength; at += 1) {
-      this.sketch.add(places[at] as number, counts[at] as number);
-    }
-  }
-
-  /** Of an instance: each attempt has left its latency. */
-  get attempts(): number {
-    return this.sketch.total;
-  }
-
-  /** As the callers of a service see it. */
-  ofRequests(seconds: number): Signals {
-    const { requests, errors } = this;
-    return this.#signals(requests / seconds, requests === 0 ? 0 : errors / requests);
-  }
-
-  /** As an instance sees it: attempts that did not reach it are not its fault. */
-  ofAttempts(seconds: number): Signals {
-    const { attempts, failures, unreached } = this;
-    const own = Math.max(0, failures - unreached);
-    return this.#signals(attempts / seconds, attempts === 0 ? 0 : own / attempts);
-  }
-
-  #signals(rate: number, errors: number): Signals {
-    return { rate, errors, p50: this.sketch.quantile(0.5), p99: this.sketch.quantile(0.99) };
-  }
-}
+import { Sum, sumOf } from "./sum.ts";
 
 export interface EdgeSum {
   readonly from: string;
   readonly to: string;
+  readonly sum: Sum;
+}
+
+/** The requests that a rule of a route sent to one of its backends. */
+export interface RouteSum {
+  readonly parent: string;
+  readonly rule: string;
+  readonly backend: string;
   readonly sum: Sum;
 }
 
@@ -76,7 +39,14 @@ export function isCut({ attempts, unreached }: Reach): boolean {
 export class Tally {
   /** The length of the window. */
   readonly seconds: number;
+  /** By the service that got the requests. */
   readonly services = new Map<string, Sum>();
+  /** The same, and also by the service that the callers addressed. */
+  readonly addressed = new Map<string, Sum>();
+  readonly breakdowns = new Breakdowns();
+  readonly #routes = new Map<string, RouteSum>();
+  /** From callers to the services whose routes sent their requests elsewhere. */
+  readonly #routedEdges = new Map<string, EdgeSum>();
   readonly clients = new Sum();
   readonly reaches = new Map<string, Reach>();
   readonly #edges = new Map<string, EdgeSum>();
@@ -99,7 +69,10 @@ export class Tally {
     const requests = reader.counters[COUNTER.requests] as number;
     if (requests > 0) {
       sumOf(this.services, to).add(reader);
-      this.#edgeOf(from, to).add(reader);
+      sumOf(this.addressed, to).add(reader);
+      edgeOf(this.#edges, from, to).add(reader);
+      this.breakdowns.add(flow, reader);
+      if (flow.parent !== "") this.#addRouted(flow, reader);
       if (from === CLIENTS) this.clients.add(reader);
       else addNewest(sumOf(this.#calls, `${from} ${via}`), reader, isFresh);
     }
@@ -111,6 +84,14 @@ export class Tally {
 
   edges(): Iterable<EdgeSum> {
     return this.#edges.values();
+  }
+
+  routes(): RouteSum[] {
+    return [...this.#routes.values()];
+  }
+
+  routedEdges(): Iterable<EdgeSum> {
+    return this.#routedEdges.values();
   }
 
   instance(service: string, id: string): Sum | undefined {
@@ -130,13 +111,14 @@ export class Tally {
     return this.#calls.get(`${service} ${agent}`)?.sketch.quantile(0.5) ?? null;
   }
 
-  #edgeOf(from: string, to: string): Sum {
-    const key = `${from} ${to}`;
-    const known = this.#edges.get(key);
-    if (known !== undefined) return known.sum;
-    const sum = new Sum();
-    this.#edges.set(key, { from, to, sum });
-    return sum;
+  #addRouted({ from, parent, rule, to: backend }: FlowName, reader: BucketReader): void {
+    const key = `${parent} ${rule} ${backend}`;
+    const route = this.#routes.get(key) ?? { parent, rule, backend, sum: new Sum() };
+    this.#routes.set(key, route);
+    route.sum.add(reader);
+    if (parent === backend) return;
+    sumOf(this.addressed, parent).add(reader);
+    edgeOf(this.#routedEdges, from, parent).add(reader);
   }
 
   #addReach(from: string, to: string, { counters, counts, placesLength }: BucketReader): void {
@@ -148,14 +130,13 @@ export class Tally {
   }
 }
 
-function addNewest(sum: Sum, reader: BucketReader, isFresh: boolean): void {
-  if (isFresh || sum.attempts < ATTEMPTS_MIN) sum.add(reader);
+function edgeOf(edges: Map<string, EdgeSum>, from: string, to: string): Sum {
+  const key = `${from} ${to}`;
+  const edge = edges.get(key) ?? { from, to, sum: new Sum() };
+  edges.set(key, edge);
+  return edge.sum;
 }
 
-function sumOf(sums: Map<string, Sum>, key: string): Sum {
-  const known = sums.get(key);
-  if (known !== undefined) return known;
-  const sum = new Sum();
-  sums.set(key, sum);
-  return sum;
+function addNewest(sum: Sum, reader: BucketReader, isFresh: boolean): void {
+  if (isFresh || sum.attempts < ATTEMPTS_MIN) sum.add(reader);
 }

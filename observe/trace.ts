@@ -4,6 +4,7 @@
  * service on the agent that recorded it. Clocks differ: a hop is never
  * placed outside the attempt that caused it.
  */
+import { hasFailed, isServerError, statusText } from "../core/outcome.ts";
 import type { AttemptRecord, DecisionRecord } from "../core/record.ts";
 import type { Hop, RequestDetail, RequestRow } from "./contract.ts";
 import { formatDuration, listNames, shortService } from "./format.ts";
@@ -45,10 +46,6 @@ function startOf({ record, aheadMs }: Sighting): number {
   return record.startedWallMs - aheadMs;
 }
 
-function hasGoneWrong({ status, outcome }: DecisionRecord): boolean {
-  return status >= 500 || outcome === "failed";
-}
-
 /** One row for each trace, the newest first: who asked, and where it went wrong. */
 export function rowsOf(sightings: readonly Sighting[], count: number): RequestRow[] {
   const traces = Map.groupBy(sightings, ({ record }) => traceIdOf(record));
@@ -78,6 +75,8 @@ function rowOf(sighting: Sighting): RequestRow {
     method,
     path: path.replace(/^https?:\/\/[^/]+/, ""),
     status,
+    grpcStatus: record.grpcStatus,
+    failed: hasFailed(record),
     error,
     attempts: attempts.length,
     durationMs,
@@ -87,7 +86,7 @@ function rowOf(sighting: Sighting): RequestRow {
 
 /** The innermost hop that failed, else one that was retried; of several, the shortest. */
 function culpritOf(hops: readonly Sighting[]): Sighting | undefined {
-  const failed = hops.filter(({ record }) => hasGoneWrong(record));
+  const failed = hops.filter(({ record }) => hasFailed(record));
   const retried = hops.filter(({ record }) => record.attempts.length > 1);
   const worst = failed.length > 0 ? failed : retried;
   const outer = new Set(worst.map((hop) => parentOf(hop, hops)?.hop));
@@ -98,7 +97,7 @@ function culpritOf(hops: readonly Sighting[]): Sighting | undefined {
 }
 
 function failedAttemptOf({ attempts }: DecisionRecord): AttemptRecord | undefined {
-  return attempts.find(({ outcome, status }) => outcome === "failed" || status >= 500);
+  return attempts.find((attempt) => attempt.outcome === "failed" || isServerError(attempt));
 }
 
 /** An attempt that was silent for so long that another instance was asked as well. */
@@ -114,10 +113,11 @@ function causeOf(hops: readonly Sighting[]): string | null {
   const { record } = culprit;
   const attempt = failedAttemptOf(record);
   const hedge = attempt === undefined ? hedgeOf(record) : undefined;
-  if (hedge !== undefined && !hasGoneWrong(record)) return `${hedge.slow.instance} slow, hedged`;
-  const what = attempt?.error ?? (attempt?.status || record.error || record.status);
+  if (hedge !== undefined && !hasFailed(record)) return `${hedge.slow.instance} slow, hedged`;
+  const what =
+    attempt?.error ?? ((attempt && statusText(attempt)) || record.error || statusText(record));
   const where = attempt?.instance || shortService(record.service);
-  return `${where} ${what}${hasGoneWrong(record) ? "" : ", retried"}`;
+  return `${where} ${what}${hasFailed(record) ? "" : ", retried"}`;
 }
 
 /** Undefined without any sighting. */
@@ -224,16 +224,16 @@ function explain(hops: readonly Sighting[]): string | null {
   const attempt = failedAttemptOf(record);
   const where = attempt?.instance || shortService(record.service);
   const hedge = attempt === undefined ? hedgeOf(record) : undefined;
-  if (hedge !== undefined && !hasGoneWrong(record)) {
+  if (hedge !== undefined && !hasFailed(record)) {
     const { slow, second } = hedge;
     const waited = formatDuration(second.startMs - slow.startMs);
     const first = second.outcome === "answered" ? second : slow;
     return `${slow.instance} did not answer within ${waited}, so ${second.instance} was asked as well. ${first.instance} answered first.`;
   }
-  if (!hasGoneWrong(record)) {
+  if (!hasFailed(record)) {
     const lostMs = attempt === undefined ? 0 : endOf(attempt, record) - attempt.startMs;
     const second = record.attempts.at(-1)?.instance;
-    const how = attempt?.error ?? `answered ${attempt?.status}`;
+    const how = attempt?.error ?? `answered ${statusText(attempt ?? record)}`;
     const cost =
       lostMs > 2 * CLOCK_DOUBT_MS
         ? `Its caller waited ${formatDuration(lostMs)} longer.`
@@ -243,8 +243,8 @@ function explain(hops: readonly Sighting[]): string | null {
   if (record.error !== null) {
     return `${shortService(record.service)} gave no answer: ${record.errorMessage ?? record.error}.`;
   }
-  const others = hops.filter((hop) => hop !== culprit && hasGoneWrong(hop.record));
+  const others = hops.filter((hop) => hop !== culprit && hasFailed(hop.record));
   const passed = [...new Set(others.map((hop) => shortService(hop.record.service)))];
   const rest = passed.length === 0 ? "" : ` ${listNames(passed)} passed it on.`;
-  return `The error began at ${where}, which answered ${record.status}.${rest}`;
+  return `The error began at ${where}, which answered ${statusText(record)}.${rest}`;
 }

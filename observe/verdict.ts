@@ -3,13 +3,15 @@
  * grapevine_findings all show this verdict. Each cause is reported once: a service that passes on another's
  * errors, or an instance on a dead node, is not blamed as well.
  */
-import type { Finding, Level, Rule, Signals, Verdict } from "./contract.ts";
+import type { Finding, Level, Rule, Verdict } from "./contract.ts";
 import { blameDrill, drillFindings } from "./drill-rules.ts";
 import type { Facts } from "./facts.ts";
-import { formatRate, formatShare, listNames } from "./format.ts";
+import { formatRate, formatShare, instanceName, listNames, shortService } from "./format.ts";
+import { CLIENTS } from "./history.ts";
 import { instanceFindings } from "./instance-rules.ts";
 import { nodeFindings } from "./node-rules.ts";
 import { reachFindings } from "./reach-rules.ts";
+import { blameRoute } from "./route-rules.ts";
 import { refusalFindings, serviceFindings } from "./service-rules.ts";
 import { levelOf } from "./services.ts";
 
@@ -25,7 +27,7 @@ const RULES = [
 
 export function judge(facts: Facts): Verdict {
   const found = RULES.flatMap((findingsOf) => findingsOf(facts))
-    .map((finding) => blameDrill(finding, facts))
+    .map((finding) => blameDrill(blameRoute(finding, facts), facts))
     .sort(compare);
   const findings = combine(found).sort(compare);
   const level = findings[0]?.level ?? "ok";
@@ -37,7 +39,10 @@ export function judge(facts: Facts): Verdict {
   return {
     level: isFelt ? "critical" : level,
     headline: headlineOf(level, isFelt, isHanging),
-    summary: summaryOf(clients, isHanging && !isFelt, unheardOf(facts)),
+    summary:
+      isHanging && facts.tally.clients.errors === 0
+        ? "No errors, but requests are waiting."
+        : summaryOf(facts),
     findings,
   };
 }
@@ -45,6 +50,8 @@ export function judge(facts: Facts): Verdict {
 /** More findings of one rule than this are combined into one. */
 const ALIKE_MAX = 3;
 const NAMED_MAX = 8;
+/** Some 404s are routine; this share of them is worth a mention. */
+const REJECTED_SHARE_MIN = 0.1;
 const TOGETHER: Readonly<Partial<Record<Rule, string>>> = {
   dead_node: "nodes are dead",
   silent_node: "nodes do not answer",
@@ -69,7 +76,10 @@ function combine(findings: readonly Finding[]): Finding[] {
     const together = TOGETHER[rule];
     if (first === undefined || together === undefined || alike.length <= ALIKE_MAX) return alike;
     const subjects = alike.map(({ node, service, id }) => {
-      return id.includes("/") ? (id.split("/").at(-1) ?? "") : (node ?? service ?? "");
+      // The id of a finding is its rule, a space, and its subject.
+      const subject = id.slice(id.indexOf(" ") + 1);
+      if (service === null || subject === service) return node ?? shortService(subject);
+      return instanceName(service, subject.slice(service.length + 1));
     });
     return [
       {
@@ -112,18 +122,29 @@ function unheardOf({ surroundings, parts }: Facts): string[] {
     .map(({ name }) => name);
 }
 
-function summaryOf(
-  clients: Signals | undefined,
-  isHanging: boolean,
-  unheard: readonly string[],
-): string {
-  if (isHanging) return "No errors, but requests are waiting.";
-  if (clients === undefined || clients.rate === 0) {
-    if (unheard.length === 0) return "No clients are sending requests.";
-    const verb = unheard.length === 1 ? "has" : "have";
-    return `Clients are unknown: ${listNames(unheard, NAMED_MAX)} ${verb} not reported any traffic yet.`;
+function summaryOf(facts: Facts): string {
+  const { clients, seconds, breakdowns } = facts.tally;
+  if (clients.requests === 0) return summaryWithoutClients(facts);
+  const { rate, errors } = clients.ofRequests(seconds);
+  const sent = `They send ${formatRate(rate)}.`;
+  if (errors > 0) return `Clients see errors on ${formatShare(errors)} of their requests. ${sent}`;
+  const rejected = clients.rejected / clients.requests;
+  if (rejected < REJECTED_SHARE_MIN) return `Clients see no errors. ${sent}`;
+  const ending = breakdowns.commonEnding(CLIENTS, (sum) => sum.rejected);
+  const how = ending === "" ? "" : `, mostly with ${ending}`;
+  return `Services reject ${formatShare(rejected)} of their clients' requests${how}. ${sent}`;
+}
+
+function summaryWithoutClients(facts: Facts): string {
+  const { services, seconds } = facts.tally;
+  const sums = [...services.values()];
+  const requests = sums.reduce((total, sum) => total + sum.requests, 0);
+  if (requests > 0) {
+    const errors = sums.reduce((total, sum) => total + sum.errors, 0);
+    return `Services send each other ${formatRate(requests / seconds)}, of which ${formatShare(errors / requests)} fail.`;
   }
-  const sent = `They send ${formatRate(clients.rate)}.`;
-  if (levelOf(clients) === "ok") return `Clients see no errors. ${sent}`;
-  return `Clients see errors on ${formatShare(clients.errors)} of their requests. ${sent}`;
+  const unheard = unheardOf(facts);
+  if (unheard.length === 0) return "No clients are sending requests.";
+  const verb = unheard.length === 1 ? "has" : "have";
+  return `Clients are unknown: ${listNames(unheard, NAMED_MAX)} ${verb} not reported any traffic yet.`;
 }

@@ -86,6 +86,7 @@ export interface Watching {
 export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Watching {
   const { clock, events, observation, records, data } = parts;
   const { history, roster, delays, served } = observation;
+  observation.traffic.takeUnrecorded = () => node.actors.router.unrecorded.take();
   const sources = {
     node,
     data,

@@ -26,6 +26,8 @@ interface Waiting {
 }
 
 export class Traffic {
+  /** Takes the counts of actor calls without a record; set once the node exists. */
+  takeUnrecorded: (() => Iterable<readonly [type: string, calls: number]>) | undefined;
   readonly #history: History;
   readonly #owners: SocketOwners | undefined;
   readonly #clock: Clock;
@@ -83,6 +85,8 @@ export class Traffic {
   /** Closes buckets in time, whether there are requests or not. */
   #tick(): void {
     this.#stopWaiting();
+    for (const [type, calls] of this.takeUnrecorded?.() ?? [])
+      this.#history.onUnrecorded(type, calls);
     const wall = this.#clock.wall();
     this.#history.advance(wall);
     const leftMs = BUCKET_MS - (wall % BUCKET_MS);

@@ -1,5 +1,6 @@
 /** Logs each request, based on its decision record. */
 import type { Logger } from "pino";
+import { statusText } from "../../core/outcome.ts";
 import type { DecisionRecord } from "../../core/record.ts";
 
 /**
@@ -22,7 +23,7 @@ function accessMessage(record: DecisionRecord): string {
   const { kind, method, authority, path } = record;
   const place = kind === "actor" ? `${authority}${path}` : path;
   const target = kind === "tcp" ? "tcp" : `${method} ${cut(place)}`;
-  return `${target} ${record.status === 0 ? record.outcome : record.status}`;
+  return `${target} ${statusText(record) || record.outcome}`;
 }
 
 function accessFields(record: DecisionRecord): Record<string, unknown> {
@@ -37,6 +38,7 @@ function accessFields(record: DecisionRecord): Record<string, unknown> {
     agent: last?.agentName ?? "",
     attempts: record.attempts.length,
     status: record.status,
+    ...(record.grpcStatus === null ? {} : { grpcStatus: record.grpcStatus }),
     outcome: record.outcome,
     ...(record.error === null ? {} : { error: record.error, executed: record.executed }),
     ...(record.traceparent === null ? {} : { traceparent: cut(record.traceparent) }),

@@ -3,28 +3,27 @@
  * Failures of the mesh are reported in the same way, so that every gRPC client understands them.
  */
 import type { GrapevineError } from "../errors.ts";
+import {
+  CANCELLED,
+  DEADLINE_EXCEEDED,
+  GRPC_NAMES,
+  INTERNAL,
+  PERMISSION_DENIED,
+  RESOURCE_EXHAUSTED,
+  UNAUTHENTICATED,
+  UNAVAILABLE,
+  UNIMPLEMENTED,
+  UNKNOWN,
+} from "../grpc-codes.ts";
 import type { RawHeaders } from "../http/message.ts";
 import { findField, headField } from "../http/rewrite-head.ts";
 import { fieldValue, NO_FIELDS } from "../http/syntax.ts";
 
-/** The codes of google.rpc.Code, by number. */
-const NAMES: readonly string[] = [
-  ...["OK", "CANCELLED", "UNKNOWN", "INVALID_ARGUMENT", "DEADLINE_EXCEEDED", "NOT_FOUND"],
-  ...["ALREADY_EXISTS", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED", "FAILED_PRECONDITION"],
-  ...["ABORTED", "OUT_OF_RANGE", "UNIMPLEMENTED", "INTERNAL", "UNAVAILABLE", "DATA_LOSS"],
-  "UNAUTHENTICATED",
-];
-const BY_TEXT: ReadonlyMap<string, number> = new Map(NAMES.map((_name, code) => [`${code}`, code]));
+export { grpcStatusName } from "../grpc-codes.ts";
 
-const CANCELLED = 1;
-const UNKNOWN = 2;
-const DEADLINE_EXCEEDED = 4;
-const PERMISSION_DENIED = 7;
-const RESOURCE_EXHAUSTED = 8;
-const UNIMPLEMENTED = 12;
-const INTERNAL = 13;
-const UNAVAILABLE = 14;
-const UNAUTHENTICATED = 16;
+const BY_TEXT: ReadonlyMap<string, number> = new Map(
+  GRPC_NAMES.map((_name, code) => [`${code}`, code]),
+);
 
 /** How clients read a response that has no gRPC status. */
 const BY_HTTP_STATUS: Readonly<Record<number, number>> = {
@@ -68,11 +67,6 @@ export function grpcHeadFields(): RawHeaders {
 export function grpcStatusFields(at: number, end: number): RawHeaders {
   const status = findField("grpc-status", at, end);
   return status === undefined ? NO_FIELDS : ["grpc-status", status];
-}
-
-/** Such as "INTERNAL". */
-export function grpcStatusName(code: number): string {
-  return NAMES[code] ?? `${code}`;
 }
 
 /** The status among the fields; null without one. A code that gRPC does not define is UNKNOWN. */

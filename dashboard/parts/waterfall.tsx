@@ -1,6 +1,6 @@
 /** A request's path through the mesh on one time line: a row for each hop, a bar for each attempt. */
 import type { Hop } from "../../observe/contract.ts";
-import { formatDuration, plural, shortService } from "../../observe/format.ts";
+import { formatDuration, plural, shortService, statusText } from "../../observe/format.ts";
 import { Panel } from "./basics.tsx";
 
 type Attempt = Hop["record"]["attempts"][number];
@@ -25,8 +25,8 @@ export function networkOf(attempt: Attempt, hop: Hop): number | null {
   return servedMs === null ? null : Math.max(0, durationOf(attempt, hop) - servedMs);
 }
 
-export function isBad({ status, outcome }: Attempt): boolean {
-  return status >= 500 || outcome === "failed";
+export function isBad({ status, grpcStatus, outcome }: Attempt): boolean {
+  return status >= 500 || (grpcStatus ?? 0) !== 0 || outcome === "failed";
 }
 
 interface WaterfallProps {
@@ -117,8 +117,8 @@ function Bar({ attempt, hop, hops, total }: BarProps) {
         class={left > LABEL_TURNS_AT ? "before" : ""}
         style={{ top: `${LABEL_TOP + (attempt.number - 1) * LINE}px` }}
       >
-        {attempt.instance || shortService(hop.service)} {attempt.error ?? (attempt.status || "–")} ·{" "}
-        {formatDuration(ms)}
+        {attempt.instance || shortService(hop.service)}{" "}
+        {attempt.error ?? (statusText(attempt) || "–")} · {formatDuration(ms)}
       </em>
     </i>
   );

@@ -1,7 +1,14 @@
 /** Individual requests: which ones failed, were retried or were slow, and where each of them went. */
+
 import { useRef, useState } from "preact/hooks";
 import type { Hop, RequestDetail, RequestList, RequestRow } from "../../observe/contract.ts";
-import { formatClock, formatDuration, plural, shortService } from "../../observe/format.ts";
+import {
+  formatClock,
+  formatDuration,
+  plural,
+  shortService,
+  statusText,
+} from "../../observe/format.ts";
 import { useAnswer } from "../answers.ts";
 import { Copyable, Empty, Panel, Prose, State } from "../parts/basics.tsx";
 import { durationOf, isBad, networkOf, Waterfall } from "../parts/waterfall.tsx";
@@ -84,8 +91,8 @@ export function Requests({ id, picked, service, at }: RequestsProps) {
   );
 }
 
-function isOfKind({ status, error, attempts }: RequestRow, kind: Kind): boolean {
-  if (kind === "failed") return status >= 500 || error !== null;
+function isOfKind({ failed, attempts }: RequestRow, kind: Kind): boolean {
+  if (kind === "failed") return failed;
   return kind !== "retried" || attempts > 1;
 }
 
@@ -118,9 +125,7 @@ function List({ shown, observed, chosen, kind, setKind, service, at }: ListProps
         {shown.map((row) => (
           <li key={row.trace} class={row.id === chosen ? "chosen" : ""}>
             <a href={linkToRequest(row.id, service, at)} aria-current={row.id === chosen}>
-              <span class={`status ${row.status >= 500 ? "critical" : ""}`}>
-                {row.status || "–"}
-              </span>
+              <span class={`status ${row.failed ? "critical" : ""}`}>{statusText(row) || "–"}</span>
               <span class="what">
                 {shortService(row.service)}
                 {row.path}
@@ -183,7 +188,7 @@ function Detail({ id, picked, service, at }: DetailProps) {
   const { hops, trace, explanation } = detail;
   // Until the user picks a hop, the one that explains the outcome.
   const hop = hops.find((one) => one.id === (picked ?? detail.culprit)) ?? root;
-  const level = root.status >= 500 || root.error !== null ? "critical" : "ok";
+  const level = root.failed ? "critical" : "ok";
   return (
     <div class="detail">
       <header class="title">
@@ -193,7 +198,7 @@ function Detail({ id, picked, service, at }: DetailProps) {
         </h1>
         <State
           level={level}
-          text={`${root.status || "no answer"} in ${formatDuration(root.durationMs)}`}
+          text={`${statusText(root) || "no answer"} in ${formatDuration(root.durationMs)}`}
         />
         <span class="quiet">{formatClock(root.at)}</span>
         <span class="ids">
@@ -273,7 +278,7 @@ function Attempts({ hop }: { readonly hop: Hop }) {
               <td class="quiet">{attempt.number}</td>
               <td>{attempt.instance || "outside"}</td>
               <td class={isBad(attempt) ? "critical" : ""}>
-                {attempt.error ?? (attempt.status || "–")}
+                {attempt.error ?? (statusText(attempt) || "–")}
               </td>
               <td class="quiet">{attempt.reason.replaceAll("_", " ")}</td>
               <td class="number">

@@ -17,6 +17,7 @@ import {
 import { useAnswer } from "../answers.ts";
 import { Empty, levelOf, Notice, Panel, Scroll, SignalCells, State } from "../parts/basics.tsx";
 import { Chart, smooth } from "../parts/chart.tsx";
+import { Methods } from "../parts/methods.tsx";
 import { linkTo } from "../place.ts";
 import type { ViewProps } from "./view-props.ts";
 
@@ -59,6 +60,7 @@ export function Service({ service, ...shared }: ViewProps & { readonly service: 
         <Notice key={finding.id} finding={finding} />
       ))}
       <Charts detail={detail} {...shared} />
+      {detail.methods.length > 0 && <Methods methods={detail.methods} />}
       <Instances detail={detail} />
       <div class="columns">
         <Neighbours detail={detail} at={shared.at} />

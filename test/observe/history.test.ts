@@ -194,7 +194,7 @@ describe("the history", () => {
     });
   });
 
-  it("distinguishes errors from refusals, limits and impatient clients", () => {
+  it("counts refusals and limits among the errors, but not 404s and impatient clients", () => {
     const history = new History();
     history.advance(START);
     const base = { service: "default/web", attempts: [] };
@@ -211,7 +211,14 @@ describe("the history", () => {
     for (const fields of cases) history.onRecord(decisionRecord(fields), CLIENTS);
     history.advance(START + BUCKET_MS);
     expect(sums(history)).toEqual({
-      "clients default/web": { requests: 7, errors: 4, refused: 1, limited: 1, unretried: 1 },
+      "clients default/web": {
+        requests: 7,
+        errors: 5,
+        refused: 1,
+        limited: 1,
+        rejected: 1,
+        unretried: 1,
+      },
     });
   });
 

@@ -24,6 +24,8 @@ export interface Hit {
   readonly latencyMs: number;
   readonly status: number;
   readonly error?: string;
+  /** Further fields of its record. */
+  readonly record?: Partial<DecisionRecord>;
 }
 
 export interface SimulatedService {
@@ -203,7 +205,7 @@ function recordOf(
   service: string,
   instance: string,
   agentName: string,
-  { latencyMs, status, error = "" }: Hit,
+  { latencyMs, status, error = "", record = {} }: Hit,
   wallMs: number,
 ): DecisionRecord {
   const [template] = decisionRecord({}).attempts;
@@ -216,6 +218,7 @@ function recordOf(
     endMs: latencyMs,
     outcome: error === "" ? ("answered" as const) : ("failed" as const),
     status,
+    grpcStatus: record.grpcStatus ?? null,
     error: error === "" ? null : error,
   };
   return decisionRecord({
@@ -228,5 +231,6 @@ function recordOf(
     headMs: latencyMs,
     durationMs: latencyMs,
     notRetried: null,
+    ...record,
   });
 }

@@ -14,6 +14,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { grpcStatusName } from "../../../core/http2/grpc.ts";
 import { eventually, Rig } from "./rig.ts";
 
 const same = (bytes: Buffer) => bytes;
@@ -190,6 +191,10 @@ describe("gRPC through the mesh", () => {
     expect(outcomes.map(({ code }) => code)).toEqual([0, 9, 12, 4, 14]);
     expect(records.map(({ grpcStatus }) => grpcStatus)).toEqual([0, 9, 12, 4, 14]);
     expect(records.map(({ attempts }) => attempts[0]?.grpcStatus)).toEqual([0, 9, 12, null, null]);
+  });
+
+  it("names each status as gRPC does", () => {
+    for (let code = 0; code <= 16; code += 1) expect(grpcStatusName(code)).toBe(status[code]);
   });
 
   it("reports failures of the mesh as gRPC statuses", async () => {

@@ -1,0 +1,95 @@
+/** The verdict agrees with what clients saw, and its remedies do no harm. */
+import { describe, expect, it } from "vitest";
+import { CLIENTS } from "../../observe/history.ts";
+import { type Hit, SimulatedMesh } from "./simulated-mesh.ts";
+
+const NODES = ["a", "b"];
+
+function meshOf(...services: readonly (readonly [name: string, nodes: readonly string[]])[]) {
+  return new SimulatedMesh(
+    NODES,
+    services.map(([name, nodes]) => ({ name, nodes })),
+  );
+}
+
+function answersTo(hit: Partial<Hit>, nodes = NODES) {
+  const mesh = meshOf(["shop", nodes]);
+  mesh.run(30, 20, () => hit);
+  return mesh.answers();
+}
+
+describe("the verdict", () => {
+  it("counts failed gRPC calls, and names their method and code", () => {
+    const answers = answersTo({ record: { grpcStatus: 13, path: "/shop.Orders/Get" } });
+    const { summary, findings } = answers.verdict;
+    expect(summary).toContain("errors on 100%");
+    expect(findings).toMatchObject([{ title: "shop fails 100% of its requests" }]);
+    expect(findings[0]?.reason).toContain("gRPC INTERNAL. Failing methods: shop.Orders/Get (100%)");
+    expect(answers.service("default/shop")?.methods).toMatchObject([
+      { method: "shop.Orders/Get", endings: [{ ending: "gRPC INTERNAL", share: 1 }] },
+    ]);
+  });
+
+  it.each([
+    [403, "access_denied", "refused_caller"],
+    [429, "rate_limited", "limit"],
+  ])(
+    "counts a %i of a policy as an error, and does not blame the service",
+    (status, error, rule) => {
+      const { summary, findings } = answersTo({ status, error }).verdict;
+      expect(summary).toContain("errors on 100%");
+      expect(findings).toMatchObject([{ rule }]);
+      expect(findings[0]?.remedy).not.toContain("add instances");
+    },
+  );
+
+  it("mentions that a service itself rejects every request", () => {
+    expect(answersTo({ status: 403 }).verdict.summary).toContain(
+      "Services reject 100% of their clients' requests, mostly with 403.",
+    );
+  });
+
+  it("advises maintenance only if another instance can take over", () => {
+    const [alone] = answersTo({ status: 500 }, ["a"]).verdict.findings;
+    expect(alone?.remedy).toMatch(/^Read the log of shop on a/);
+    const mesh = meshOf(["shop", NODES]);
+    mesh.run(30, 20, ({ agent }) => (agent === "a" ? { status: 500 } : {}));
+    expect(mesh.answers().verdict.findings[0]?.remedy).toContain(
+      "maintenance on shop --instance shop-a",
+    );
+  });
+
+  it("shows the errors of a canary at the service that callers addressed", () => {
+    const mesh = meshOf(["shop", NODES], ["shop-v2", ["a"]]);
+    const rule = "HTTPRoute default/shop, rule 1";
+    const send = (name: string, status: number) => {
+      const route = { rule, backend: `default/${name}`, nextBest: null, why: null, headers: {} };
+      mesh.call(CLIENTS, name, "a", () => ({ status, record: { service: "default/shop", route } }));
+    };
+    for (let second = 0; second < 30; second += 1) {
+      mesh.run(1, 0);
+      for (const name of ["shop", "shop", "shop"]) send(name, 200);
+      send("shop-v2", 500);
+    }
+    const { services, findings } = mesh.answers().overview();
+    expect(services.find(({ name }) => name === "shop")).toMatchObject({
+      signals: { errors: 0.25 },
+      passesOn: "default/shop-v2",
+    });
+    expect(findings).toMatchObject([
+      { remedy: `Set the weight of shop-v2 to 0 in ${rule}, and apply it again` },
+    ]);
+  });
+
+  it("names instances with their service, because ids repeat across services", () => {
+    const mesh = meshOf(["shop", ["b"]], ["cart", ["b"]]);
+    mesh.instances.push(...mesh.instances.splice(0).map((each) => ({ ...each, id: "b-8080" })));
+    mesh.changeView();
+    for (const [name, member] of mesh.members) {
+      if (name === "b") mesh.members.set(name, { ...member, state: "dead" });
+    }
+    mesh.changeView();
+    const dead = mesh.answers().verdict.findings.find(({ rule }) => rule === "dead_node");
+    expect(dead?.reason).toContain("shop/b-8080 and cart/b-8080 went down with it.");
+  });
+});
