@@ -20,6 +20,15 @@ export interface ArrivedHead {
   readonly field: (name: string) => string | undefined;
 }
 
+/** A service through which the caller reached an instance of another one, by a route or a selector. */
+export interface Addressed {
+  readonly service: ServiceKey;
+  /** Its limits count the request elsewhere: as the original of a mirror's copy, or at its own instance. */
+  readonly isAccessOnly: boolean;
+  /** The path that the caller sent; "" unless a route has rewritten it. */
+  readonly path: string;
+}
+
 /** Valid only during the call that it is passed to: the head lies in memory that is reused. */
 export interface Arrival {
   readonly service: ServiceKey;
@@ -31,6 +40,7 @@ export interface Arrival {
   /** The caller's SPIFFE id, limited to what the certificate of `peer` allows it to claim. */
   readonly caller: string;
   readonly head: ArrivedHead;
+  readonly addressed?: readonly Addressed[];
 }
 
 /** An attempt that was admitted. Valid only during the call that it is passed to. */
@@ -46,6 +56,8 @@ export interface ServedAttempt {
 }
 
 export interface ArrivalPolicy {
+  /** Whether the policy also judges an attempt as a call of this service. */
+  follows?(addressed: Addressed): boolean;
   /** Whether the policy applies to this service. */
   selects(service: ServiceKey): boolean;
   /** Returns the reason for refusing the attempt, or undefined to admit it. */
@@ -61,6 +73,8 @@ export interface ArrivalPolicy {
   /** An admitted attempt has ended. Called once. */
   onEnd?(attempt: ServedAttempt, now: Millis): void;
 }
+
+const NONE: readonly never[] = [];
 
 /** The policies of this agent, in the order in which they are applied. */
 export class Arrivals {
@@ -78,24 +92,37 @@ export class Arrivals {
 
   judge(arrival: Arrival, now: Millis): GrapevineError | undefined {
     for (const policy of this.#policies) {
+      for (const addressed of arrival.addressed ?? NONE) {
+        if (!applies(policy, addressed)) continue;
+        const refusal = policy.judge(asAddressed(arrival, addressed), now);
+        if (refusal !== undefined) return refusal;
+      }
       const refusal = policy.selects(arrival.service) ? policy.judge(arrival, now) : undefined;
       if (refusal !== undefined) return refusal;
     }
     return undefined;
   }
 
-  pacerOf(service: ServiceKey): Pacer | undefined {
+  /** Returns the pacer with the lowest rate. */
+  pacerOf({ service, addressed = NONE }: Arrival): Pacer | undefined {
+    let slowest: Pacer | undefined;
     for (const policy of this.#policies) {
-      const pacer = policy.pacerOf?.(service);
-      if (pacer !== undefined) return pacer;
+      if (policy.pacerOf === undefined) continue;
+      slowest = slower(slowest, policy.pacerOf(service));
+      for (const each of addressed) {
+        if (applies(policy, each)) slowest = slower(slowest, policy.pacerOf(each.service));
+      }
     }
-    return undefined;
+    return slowest;
   }
 
   reconsider(arrival: Arrival): GrapevineError | undefined {
     for (const policy of this.#policies) {
-      const refusal = policy.reconsider?.(arrival);
-      if (refusal !== undefined) return refusal;
+      const others = (arrival.addressed ?? NONE).filter((each) => applies(policy, each));
+      for (const each of [...others.map((other) => asAddressed(arrival, other)), arrival]) {
+        const refusal = policy.reconsider?.(each);
+        if (refusal !== undefined) return refusal;
+      }
     }
     return undefined;
   }
@@ -107,4 +134,20 @@ export class Arrivals {
   onEnd(attempt: ServedAttempt, now: Millis): void {
     for (const policy of this.#policies) policy.onEnd?.(attempt, now);
   }
+}
+
+function applies(policy: ArrivalPolicy, addressed: Addressed): boolean {
+  return policy.follows?.(addressed) === true && policy.selects(addressed.service);
+}
+
+/** The attempt as the caller made it. */
+function asAddressed(arrival: Arrival, { service, path }: Addressed): Arrival {
+  const { instance, port, peer, caller, head } = arrival;
+  const sent =
+    path === "" ? head : { kind: head.kind, method: head.method, path, field: head.field };
+  return { service, instance, port, peer, caller, head: sent };
+}
+
+function slower(one: Pacer | undefined, other: Pacer | undefined): Pacer | undefined {
+  return one === undefined || (other !== undefined && other.rate < one.rate) ? other : one;
 }

@@ -60,6 +60,20 @@ export interface InstanceView {
   readonly since: Millis;
   /** True if another agent has registered the same id and wins: shown, but never routed to. */
   readonly conflict: boolean;
+  /** Set if a Service object gives the instance another service, id or port than its agent knows. */
+  readonly registered?: RegisteredInstance;
+}
+
+export interface RegisteredInstance {
+  readonly service: ServiceKey;
+  readonly id: string;
+  /** For each of the instance's ports in the view, the service port that it registered. */
+  readonly ports: readonly number[];
+}
+
+/** The service port under which the instance's agent knows this port. */
+export function registeredPort(instance: InstanceView | undefined, port: number): number {
+  return instance?.registered?.ports[instance.ports.indexOf(port)] ?? port;
 }
 
 /** The order of the instances of a service. */
@@ -78,6 +92,29 @@ export interface ServiceView {
    * `compareInstances`. Empty if only dead or left members offered the service.
    */
   readonly instances: readonly InstanceView[];
+  /** Only a Service object or a route makes it exist: no member offers it, dead or alive. */
+  readonly isUnregistered?: boolean;
+  /** The ports at which its Service object or its routes expect calls, whatever instances offer. */
+  readonly declaredPorts?: readonly number[];
+}
+
+/** The ports at which the service can be called. */
+export function portsOf({ instances, declaredPorts = [] }: ServiceView): ReadonlySet<number> {
+  return new Set([...instances.flatMap(({ ports }) => ports), ...declaredPorts]);
+}
+
+/** What policies say about a service, besides its registrations. */
+export interface ServiceDeclaration {
+  readonly key: ServiceKey;
+  /** Applies while the service has no instance. */
+  readonly protocol: ServiceProtocol;
+  /** Adds the instances of its namespace that have all these labels; undefined without a selector. */
+  readonly selector: Readonly<Record<string, string>> | undefined;
+  /** From the Service object. `targetPort` is undefined if it is a name, which registrations lack. */
+  readonly ports: readonly { readonly port: number; readonly targetPort: number | undefined }[];
+  /** The ports that its routes name, and those that they imply if they name none. */
+  readonly routedPorts: readonly number[];
+  readonly impliedPorts: readonly number[];
 }
 
 export interface MeshView {

@@ -11,6 +11,7 @@
  * member stays in effect until the new one arrives, because its registrations are persisted and
  * will return.
  */
+
 import { serviceKey } from "../core/names.ts";
 import type { Millis, NodeId, ServiceKey, ServiceProtocol } from "../core/types.ts";
 import {
@@ -18,8 +19,10 @@ import {
   type InstanceView,
   type MemberView,
   type MeshView,
+  type ServiceDeclaration,
   type ServiceView,
 } from "../core/view.ts";
+import { DeclaredServices } from "./declared-services.ts";
 import type { MemberRow } from "./detector/member-rows.ts";
 import type { InstanceEntry, OwnerDocument } from "./directory/document.ts";
 import { instanceKey } from "./directory/document-fields.ts";
@@ -62,6 +65,9 @@ export class ViewBuilder {
   #external: readonly InstanceEntry[] = [];
   #members = LayeredMap.empty<NodeId, MemberView>();
   #leavers: ReadonlySet<NodeId> = new Set();
+  readonly #declared = new DeclaredServices();
+  #registered = LayeredMap.empty<ServiceKey, ServiceView>();
+  /** The registered services, with what policies declare. */
   #services = LayeredMap.empty<ServiceKey, ServiceView>();
   #view: MeshView;
 
@@ -74,6 +80,11 @@ export class ViewBuilder {
   /** Takes effect with the next update, as instances of this node. */
   setExternal(entries: readonly InstanceEntry[]): void {
     this.#external = entries;
+  }
+
+  /** Takes effect with the next update. Returns whether anything has changed. */
+  setDeclared(declarations: readonly ServiceDeclaration[]): boolean {
+    return this.#declared.replace(declarations);
   }
 
   /**
@@ -107,17 +118,31 @@ export class ViewBuilder {
     const members = new Map<NodeId, MemberView | undefined>();
     const services: Touched = new Map();
     for (const owner of owners) this.#rebuildOwner(owner, now, members, services);
-    const rebuilt = new Map<ServiceKey, ServiceView | undefined>();
-    for (const [key, changedOwners] of services) {
-      const service = this.#rebuildService(key, changedOwners);
-      if (service !== this.#services.get(key)) rebuilt.set(key, service);
-    }
+    const rebuilt = this.#rebuildServices(services);
     if (members.size === 0 && rebuilt.size === 0) return this.#view;
     this.#members = this.#members.with(members);
     this.#leavers = leaversAfter(this.#leavers, members);
     this.#services = this.#services.with(rebuilt);
     this.#view = this.#next(this.#view.version + 1, this.#view.self);
     return this.#view;
+  }
+
+  /** Returns the services of the view that have changed. */
+  #rebuildServices(touched: Touched): ReadonlyMap<ServiceKey, ServiceView | undefined> {
+    const registered = new Map<ServiceKey, ServiceView | undefined>();
+    for (const [key, changedOwners] of touched) {
+      const service = this.#rebuildService(key, changedOwners);
+      if (service !== this.#registered.get(key)) registered.set(key, service);
+    }
+    this.#registered = this.#registered.with(registered);
+    const isExternal = (key: ServiceKey) =>
+      this.#external.some(({ namespace, name }) => serviceKey(namespace, name) === key);
+    const rebuilt = new Map<ServiceKey, ServiceView | undefined>();
+    for (const key of this.#declared.affectedBy(registered.keys())) {
+      const service = this.#declared.build(key, this.#registered, isExternal);
+      if (service !== this.#services.get(key)) rebuilt.set(key, service);
+    }
+    return rebuilt;
   }
 
   #next(version: number, self: NodeId): MeshView {
@@ -214,7 +239,7 @@ export class ViewBuilder {
     const [first] = instances;
     const protocol = first?.protocol ?? this.#former.get(key)?.values().next().value;
     if (protocol === undefined) return undefined;
-    const known = this.#services.get(key);
+    const known = this.#registered.get(key);
     if (first === undefined && known?.instances.length === 0 && known.protocol === protocol) {
       return known;
     }

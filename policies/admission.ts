@@ -35,14 +35,14 @@ class InstanceLoad {
 }
 
 export class Admission implements ArrivalPolicy {
-  readonly #settingsOf: (service: ServiceKey) => AdmissionSettings;
+  readonly #settingsOf: (service: ServiceKey, parent?: ServiceKey) => AdmissionSettings;
   readonly #inFlightAt: ((service: ServiceKey, instance: string) => number) | undefined;
   readonly #loads = new Map<ServiceKey, Map<string, InstanceLoad>>();
   #count = 0;
 
   /** `inFlightAt`: counts the requests at an instance if other threads send some there as well. */
   constructor(
-    settingsOf: (service: ServiceKey) => AdmissionSettings,
+    settingsOf: (service: ServiceKey, parent?: ServiceKey) => AdmissionSettings,
     inFlightAt?: (service: ServiceKey, instance: string) => number,
   ) {
     this.#settingsOf = settingsOf;
@@ -54,10 +54,10 @@ export class Admission implements ArrivalPolicy {
     return mode !== "off" || concurrentMax < Number.POSITIVE_INFINITY;
   }
 
-  judge({ service, instance, head }: Arrival, now: Millis): GrapevineError | undefined {
+  judge({ service, instance, head, addressed }: Arrival, now: Millis): GrapevineError | undefined {
     // Connections and mailboxes of actors have limits of their own.
     if (head.kind !== "http") return undefined;
-    const settings = this.#settingsOf(service);
+    const settings = this.#settingsOf(service, addressed?.[0]?.service);
     const load = this.#find(service, instance) ?? this.#open(service, instance);
     const { limit } = load;
     limit.mayCut = settings.mode === "auto";

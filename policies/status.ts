@@ -2,8 +2,10 @@
  * The status of objects, in the format of Gateway API. It is computed on demand from the documents
  * and this agent's view of the mesh, so it is never stale.
  */
+
 import type { PolicyDocument } from "../core/policy.ts";
 import type { ServiceKey } from "../core/types.ts";
+import type { ServiceView } from "../core/view.ts";
 import { isAccessPolicy } from "./access/access-table.ts";
 import { type Condition, dated } from "./documents/condition.ts";
 import { EXTERNAL_HOST_KIND } from "./documents/external-hosts.ts";
@@ -33,7 +35,10 @@ import { winningKind } from "./routes/routing.ts";
 import type { BackendObject, ParentRef } from "./routes/specs.ts";
 import { isServicePolicy } from "./services/settings.ts";
 import { attachedStatus } from "./services/status.ts";
+import { serviceWarnings } from "./services/warnings.ts";
 
+/** The reason of a condition that holds, but is worth a warning when the route is applied. */
+export const PARENT_ONLY_ROUTED = "ParentOnlyRouted";
 const MESH_CONTROLLER = "grapevine.dev/mesh";
 /** Defaults that a Kubernetes cluster fills in. Clients compare them. */
 const PARENT_DEFAULTS = { group: GATEWAY_GROUP, kind: "Gateway" };
@@ -46,6 +51,8 @@ const NO_PARENT: Fault = {
 export interface MeshFacts {
   /** Returns the service's registered or declared ports; undefined if the service is unknown. */
   ports(service: ServiceKey): readonly number[] | undefined;
+  /** The service in this agent's view of the mesh. */
+  service?(service: ServiceKey): ServiceView | undefined;
   hostsOf(gateway: PolicyDocument): GatewayHosts;
   /** Names the gateway agents that may read the Secret, but for which it is not encrypted. */
   excludedFrom(secret: PolicyDocument): readonly string[];
@@ -67,6 +74,7 @@ export function statusOf(
   if (conditions.length + ((parents ?? ancestors)?.length ?? 0) === 0) {
     added.push(verdict(parents === undefined ? undefined : NO_PARENT));
   }
+  added.push(...serviceWarnings(document, documents, (service) => facts.service?.(service)));
   if (added.length === 0) return status;
   return { ...status, conditions: [...conditions, ...added.map((each) => dated(each, document))] };
 }
@@ -86,13 +94,15 @@ function statusOfKind(
     return listenerSetStatus(document, documents, index, facts.hostsOf);
   }
   if (document.kind === "Secret") return secretStatus(document, facts.excludedFrom(document));
+  const isKnown = (service: ServiceKey) =>
+    (facts.ports(service) ?? facts.service?.(service)) !== undefined;
   // These policies are cumulative and never conflict.
   if (isRateLimit(document) || isInjectedFault(document) || isAccessPolicy(document)) {
-    return attachedStatus(document, [], (service) => facts.ports(service) !== undefined);
+    return attachedStatus(document, [], isKnown);
   }
   if (document.kind === EXTERNAL_HOST_KIND) return externalHostStatus(document, index);
   if (isServicePolicy(document)) {
-    return attachedStatus(document, documents, (service) => facts.ports(service) !== undefined);
+    return attachedStatus(document, documents, isKnown);
   }
   if (!isRoute(document)) return undefined;
   const route = new Route(document);
@@ -119,7 +129,9 @@ function judgeParent(
   if (service !== undefined) {
     const inMesh: ResolveBackend = (backend) => backendOf(backend, namespace);
     const isAccepted = faultOfRoute(route) ?? faultOfService(route, ref, service, documents, facts);
-    const conditions = [verdict(isAccepted), resolved(route, inMesh, facts)];
+    const isAlone = isAccepted === undefined && facts.ports(service) === undefined;
+    const accepted = isAlone ? acceptedAlone(service) : verdict(isAccepted);
+    const conditions = [accepted, resolved(route, inMesh, facts)];
     return { controllerName: MESH_CONTROLLER, conditions };
   }
   const parent = parentOf(ref, namespace, index);
@@ -144,6 +156,12 @@ function verdict(fault: Fault | undefined): Condition {
   return { type, status: "False", ...fault };
 }
 
+/** That is how a finished migration looks, but also a mistyped name. */
+function acceptedAlone(service: ServiceKey): Condition {
+  const message = `no agent offers ${service}, and no Service declares it, so only routes make it exist`;
+  return { type: "Accepted", status: "True", reason: PARENT_ONLY_ROUTED, message };
+}
+
 function faultOfService(
   route: Route,
   { port }: ParentRef,
@@ -151,11 +169,8 @@ function faultOfService(
   documents: readonly PolicyDocument[],
   facts: MeshFacts,
 ): Fault | undefined {
-  const ports = facts.ports(service);
-  if (ports === undefined) {
-    const message = `no agent offers ${service}, and no Service declares it`;
-    return { reason: "NoMatchingParent", message };
-  }
+  // The route makes its parent exist, unless a Service object or instances say which ports that has.
+  const ports = facts.ports(service) ?? [];
   if (port !== undefined && ports.length > 0 && !ports.includes(port)) {
     const message = `${service} has no port ${port}; its ports: ${ports.join(", ")}`;
     return { reason: "NoMatchingParent", message };

@@ -120,7 +120,9 @@ function refuseConflict(
 ): void {
   const view = agent.parts.node.view();
   const instances = view.services.get(`${namespace}/${name}` as never)?.instances ?? [];
-  const holder = instances.find((each) => each.id === id && each.agent !== view.self);
+  const holder = instances.find(({ id: held, agent: owner, service, registered }) => {
+    return held === id && owner !== view.self && (registered?.service ?? service) === service;
+  });
   if (holder === undefined) return;
   throw new GrapevineError(
     "conflict",

@@ -6,7 +6,7 @@
  * instance may be about to bind until the instance listens.
  */
 import { createServer } from "node:net";
-import type { MeshView } from "../../core/view.ts";
+import { type MeshView, portsOf } from "../../core/view.ts";
 
 export type PortState =
   | "free"
@@ -63,9 +63,9 @@ export class PortSurvey {
 
 function offeredPorts(view: MeshView): Set<number> {
   const ports = new Set<number>();
-  for (const { protocol, instances } of view.services.values()) {
-    if (protocol === "actor") continue;
-    for (const instance of instances) for (const port of instance.ports) ports.add(port);
+  for (const service of view.services.values()) {
+    if (service.protocol === "actor") continue;
+    for (const port of portsOf(service)) ports.add(port);
   }
   return ports;
 }

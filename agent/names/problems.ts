@@ -1,6 +1,6 @@
 /** Describes the ports that the agent cannot open for names, with a remedy. */
 import { meshHostOf } from "../../core/names.ts";
-import type { MeshView, ServiceView } from "../../core/view.ts";
+import { type MeshView, portsOf, type ServiceView } from "../../core/view.ts";
 import { ownPorts, type PortSurvey } from "./port-survey.ts";
 
 /** Names per line. */
@@ -12,7 +12,7 @@ export function describeProblems(survey: PortSurvey, view: MeshView): readonly s
   const names = new Map<string, string[]>();
   for (const service of view.services.values()) {
     if (service.protocol === "actor") continue;
-    for (const port of new Set(service.instances.flatMap(({ ports }) => ports))) {
+    for (const port of portsOf(service)) {
       const reason = reasonOf(port, service, survey, view);
       if (reason === undefined) continue;
       const problem = `port ${port} ${reason}`;

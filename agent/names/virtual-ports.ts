@@ -161,7 +161,13 @@ export class VirtualPorts {
       const target = parseMeshHost(name);
       if (host === undefined || target === undefined || !isOffered(target, view())) continue;
       const instances = this.#instancesOf(target);
-      for (const { ports, protocol } of instances) {
+      const service =
+        target.instance === undefined ? view().services.get(target.service) : undefined;
+      const declared = service && {
+        ports: service.declaredPorts ?? [],
+        protocol: service.protocol,
+      };
+      for (const { ports, protocol } of [declared ?? [], instances].flat()) {
         for (const port of ports) {
           if (survey.state(port) !== "free") continue;
           wanted.set(formatHostPort(host, port), { name, target, host, port, protocol });
@@ -169,7 +175,7 @@ export class VirtualPorts {
       }
       if (instances.length > 0) continue;
       for (const [address, open] of this.#listeners) {
-        if (open.wanted.name === name) wanted.set(address, open.wanted);
+        if (open.wanted.name === name && !wanted.has(address)) wanted.set(address, open.wanted);
       }
     }
     return wanted;

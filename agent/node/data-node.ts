@@ -87,7 +87,7 @@ export class DataNode<Instance extends LocalInstance> {
   #isInboundIdle = false;
 
   constructor(options: DataNodeOptions<Instance>) {
-    const { settings, clock, random, listener, view } = options;
+    const { settings, clock, random, listener } = options;
     const { self } = settings;
     this.certificate = settings.certificate;
     this.#chains = new CallChains(options.shared);
@@ -104,18 +104,7 @@ export class DataNode<Instance extends LocalInstance> {
       },
       (peer, workload) => listener.onForeignClaim?.(peer, workload),
     );
-    this.protection = new Protection({
-      self,
-      clock,
-      random,
-      flushSoon: options.flushSoon,
-      view,
-      exchange: options.exchange,
-      shared: options.shared,
-      inFlightAt: (service, id) => this.inFlight.at(service, id),
-      admissionOf: (service) => this.#serviceSettings.find(service).admission,
-      isExternal: (service) => this.#routing.externalHosts.get(service) !== undefined,
-    });
+    this.protection = this.#createProtection(options);
     const { limits, admission } = this.protection;
     this.arrivals = new Arrivals([this.access, limits, admission]);
     this.gate = new Gate<Instance>({
@@ -129,7 +118,7 @@ export class DataNode<Instance extends LocalInstance> {
         this.#isInboundIdle = true;
       },
     });
-    this.inFlight = new InFlight(this.gate, options.shared);
+    this.inFlight = new InFlight(this.gate, options.shared, (service) => limits.selects(service));
     const acceptStream = options.serve(this.gate);
     this.links = new Links({
       self,
@@ -150,7 +139,7 @@ export class DataNode<Instance extends LocalInstance> {
     this.services = new Services(
       this.routingPolicies,
       (instance, state) => listener.onBreaker?.(instance, state),
-      (service) => this.#serviceSettings.find(service),
+      (service, parent) => this.#serviceSettings.find(service, parent),
     );
     this.requests = this.#createRequests(options, acceptStream);
   }
@@ -173,6 +162,29 @@ export class DataNode<Instance extends LocalInstance> {
     this.access.update(documents);
     this.protection.compile(documents);
     this.gate.connections.reconsider(this.arrivals);
+  }
+
+  #createProtection(options: DataNodeOptions<Instance>): Protection {
+    const {
+      settings: { self },
+      clock,
+      random,
+      view,
+    } = options;
+    return new Protection({
+      self,
+      clock,
+      random,
+      flushSoon: options.flushSoon,
+      view,
+      exchange: options.exchange,
+      shared: options.shared,
+      inFlightAt: (service, id) => this.inFlight.at(service, id),
+      inFlightThrough: (service) => this.inFlight.through(service),
+      admissionOf: (service, parent) => this.#serviceSettings.find(service, parent).admission,
+      backendsOf: (service) => this.#routing.backendsOf(service),
+      isExternal: (service) => this.#routing.externalHosts.get(service) !== undefined,
+    });
   }
 
   #createRequests(
@@ -198,7 +210,7 @@ export class DataNode<Instance extends LocalInstance> {
         return this.links.carrierTo(peer, view().members.get(peer)?.link ?? "", waiter);
       },
       chains: this.#chains,
-      faultAt: (instance) => this.protection.faults.faultAt(instance),
+      faultAt: (instance, parent) => this.protection.faults.faultAt(instance, parent),
       stopWaiting: (peer, waiter) => this.links.stopWaiting(peer, waiter),
       onRecord,
     });

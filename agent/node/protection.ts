@@ -28,7 +28,10 @@ export interface ProtectionOptions {
   readonly shared: SharedNumbers | undefined;
   /** In all threads. */
   readonly inFlightAt: (service: ServiceKey, id: LocalInstance["id"]) => number;
-  readonly admissionOf: (service: ServiceKey) => AdmissionSettings;
+  /** The attempts that routes and selectors of the service have led to instances of others. */
+  readonly inFlightThrough: (service: ServiceKey) => number;
+  readonly admissionOf: (service: ServiceKey, parent?: ServiceKey) => AdmissionSettings;
+  readonly backendsOf: (service: ServiceKey) => readonly ServiceKey[];
   /** Whether it is a server outside the mesh, to which every agent connects directly. */
   readonly isExternal: (service: ServiceKey) => boolean;
 }
@@ -44,11 +47,17 @@ export class Protection {
       clock,
       exchange,
       shared,
-      sharersOf: (service) => sharersOf(options.isExternal(service) ? undefined : service, view()),
+      sharersOf: (service) => {
+        const services = [service, ...options.backendsOf(service)];
+        return sharersOf(services.some(options.isExternal) ? undefined : services, view());
+      },
       inFlightAt: (service) => {
         const instances = view().services.get(service)?.instances ?? [];
-        const own = instances.filter(({ agent }) => agent === self);
-        return own.reduce((sum, { id }) => sum + inFlightAt(service, id), 0);
+        const own = instances.filter(({ agent, registered }) => {
+          return agent === self && (registered?.service ?? service) === service;
+        });
+        const direct = own.reduce((sum, { id }) => sum + inFlightAt(service, id), 0);
+        return direct + options.inFlightThrough(service);
       },
     });
     this.admission = new Admission(options.admissionOf, shared && inFlightAt);
@@ -65,12 +74,14 @@ export class Protection {
   }
 }
 
-/** The agents that serve the service, or all of them, in an order on which all agree. */
-function sharersOf(service: ServiceKey | undefined, { services, members }: MeshView): Sharers {
+/** The agents that serve these services, or all of them, in an order on which all agree. */
+function sharersOf(
+  served: readonly ServiceKey[] | undefined,
+  { services, members }: MeshView,
+): Sharers {
   const agents =
-    service === undefined
-      ? members.keys()
-      : (services.get(service)?.instances ?? []).map(({ agent }) => agent);
+    served?.flatMap((key) => services.get(key)?.instances ?? []).map(({ agent }) => agent) ??
+    members.keys();
   const present = new Set<string>();
   for (const agent of agents) {
     const member = members.get(agent);

@@ -3,6 +3,7 @@
  * an identity of their own, or has this agent sign them, if its certificate permits that. All changes
  * of one call are on disk before they are acknowledged, or none is.
  */
+
 import { setImmediate, setTimeout } from "node:timers/promises";
 import { GrapevineError } from "../../core/errors.ts";
 import type { PolicyDocument, PolicyKey, PolicyObject } from "../../core/policy.ts";
@@ -31,7 +32,8 @@ import { slipsOf } from "../../policies/documents/slips.ts";
 import { gatewayPorts } from "../../policies/gateways/gateway-routing.ts";
 import { CompiledRouting } from "../../policies/routes/routing.ts";
 import type { ServiceSpec } from "../../policies/routes/specs.ts";
-import { type MeshFacts, statusOf } from "../../policies/status.ts";
+import { bypassWarnings } from "../../policies/services/warnings.ts";
+import { type MeshFacts, PARENT_ONLY_ROUTED, statusOf } from "../../policies/status.ts";
 import type { NodeIdentity } from "../../transport/identity/node-identity.ts";
 import type { StoredPolicy } from "../../transport/storage/contract.ts";
 import { faultOfUpdate } from "./broken-updates.ts";
@@ -204,7 +206,10 @@ export class PolicyAdministration {
     return replay(records(), before, after, this.#seams.namespace, this.#isOffered);
   }
 
-  readonly #isOffered = (service: ServiceKey) => this.#seams.view().services.has(service);
+  readonly #isOffered = (key: ServiceKey) => {
+    const service = this.#seams.view().services.get(key);
+    return service !== undefined && service.isUnregistered !== true;
+  };
 
   /** Objects that do not exist count as deleted. */
   delete(
@@ -325,11 +330,24 @@ export class PolicyAdministration {
     const byKey = new Map(documents.map((document) => [keyOf(document), document]));
     const index = new PolicyIndex(documents);
     const facts = this.#facts(index);
+    // A new policy for a route's parent leaves the backends behind, although the route is unchanged.
+    const bypassesOf = (policy: PolicyDocument | undefined) =>
+      policy === undefined
+        ? []
+        : bypassWarnings(policy, documents, this.#seams.routing(), (key) =>
+            facts.service?.(key),
+          ).map(({ reason, message }) => `${reason}: ${message}`);
     return changes.map(({ key, change }) => {
       const { kind, namespace, name } = key;
       const document = byKey.get(keyOf(key));
       const status = document && statusOf(document, documents, index, facts);
-      return { kind, namespace, name, change, problems: problemsOf(status) };
+      return {
+        kind,
+        namespace,
+        name,
+        change,
+        problems: [...problemsOf(status), ...bypassesOf(document)],
+      };
     });
   }
 
@@ -338,13 +356,17 @@ export class PolicyAdministration {
     return {
       ports: (service: ServiceKey) => {
         const slash = service.indexOf("/");
-        const offered = services.get(service)?.instances.flatMap(({ ports }) => ports);
+        const { instances = [] } = services.get(service) ?? {};
+        const offered = this.#isOffered(service)
+          ? instances.flatMap(({ ports }) => ports)
+          : undefined;
         const [namespace, name] = [service.slice(0, slash), service.slice(slash + 1)];
         const declared = index.find("Service", namespace, name);
         if (offered === undefined && declared === undefined) return undefined;
         const known = declared === undefined ? [] : portsOf(declared.object);
         return [...new Set([...(offered ?? []), ...known])];
       },
+      service: (service) => services.get(service),
       hostsOf: ({ namespace, name }) => {
         const agents = this.#seams
           .gatewayAgents()
@@ -384,7 +406,9 @@ function problemsOf(status: Status = {}): readonly string[] {
   const { parents = [], ancestors = [], listeners = [] } = status;
   const problems = [status, ...parents, ...ancestors, ...listeners]
     .flatMap(({ conditions = [] }) => conditions)
-    .filter(({ type, status: holds }) => holds === "False" && type !== "Conflicted")
+    .filter(({ type, status: holds, reason }) => {
+      return (holds === "False" && type !== "Conflicted") || reason === PARENT_ONLY_ROUTED;
+    })
     .filter(({ reason }) => !SUMMARIES.includes(reason))
     .map(({ reason, message }) => `${reason}: ${message}`);
   return [...new Set(problems)];

@@ -28,8 +28,9 @@ export class DataState {
 
   requests(): RequestsSnapshot {
     const own = this.#node().requests.snapshot();
-    if (this.#threads === undefined) return own;
-    return mergeRequests([own, ...this.#threads.states().map(({ requests }) => requests)]);
+    // One thread, too, may list a service several times: once for each parent with settings.
+    const others = this.#threads?.states().map(({ requests }) => requests) ?? [];
+    return mergeRequests([own, ...others]);
   }
 
   limits(): readonly LimitCount[] {

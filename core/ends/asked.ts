@@ -66,5 +66,6 @@ export function frontAsked(
   front.deadlineLeftMs = deadlineLeftMs;
   front.entry = entry;
   front.user = user;
+  front.connection = conn;
   return front;
 }

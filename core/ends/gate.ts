@@ -4,7 +4,7 @@
  * counts the requests in flight and reports when the last one has ended, which is what a draining
  * agent waits for.
  */
-import { Arrivals, type ArrivedHead } from "../arrival.ts";
+import { type Addressed, Arrivals, type ArrivedHead } from "../arrival.ts";
 import { assert } from "../assert.ts";
 import { GrapevineError } from "../errors.ts";
 import { head as judged } from "../http/head.ts";
@@ -71,6 +71,7 @@ export type Entrance<Instance extends LocalInstance> = Pick<
 >;
 
 const SERVER_ERROR = 500;
+const NONE: readonly never[] = [];
 
 export class Gate<Instance extends LocalInstance> {
   readonly connections = new OpenConnections();
@@ -80,6 +81,8 @@ export class Gate<Instance extends LocalInstance> {
   /** Of instances that are not idle. */
   readonly #loads = new Map<string, Load>();
   readonly #loadOf = new WeakMap<Instance, Load>();
+  /** Attempts in flight, by the services other than their instance's that their callers addressed. */
+  readonly #addressed = new Map<ServiceKey, number>();
   readonly #arrivals: Arrivals;
   readonly #watchers: GateWatcher<Instance>[] = [];
   readonly #spares = new Spares<VisitRow<Instance>>();
@@ -112,7 +115,12 @@ export class Gate<Instance extends LocalInstance> {
     return this.#loads.get(instanceKey({ service, id }))?.running ?? 0;
   }
 
-  /** The same, without making a key. */
+  /** Attempts in flight that a route or a selector of the service has led to other instances. */
+  inFlightThrough(service: ServiceKey): number {
+    return this.#addressed.get(service) ?? 0;
+  }
+
+  /** Like `inFlightAt`, without making a key. */
   inFlightOf(instance: Instance): number {
     return this.#findLoad(instance).running;
   }
@@ -138,6 +146,7 @@ export class Gate<Instance extends LocalInstance> {
     port: number,
     head: ArrivedHead,
     caller: string,
+    addressed: readonly Addressed[] = NONE,
   ): Visit | GrapevineError {
     // First, because policies count what they let in.
     const load = this.#findLoad(instance);
@@ -152,16 +161,18 @@ export class Gate<Instance extends LocalInstance> {
     visit.peer = peer;
     visit.caller = caller;
     visit.head = head;
+    visit.addressed = addressed;
     visit.startedAt = now;
     visit.status = 0;
     readTraceId(head.kind === "http" ? judged.traceparent : 0, visit.trace);
-    visit.isJudged = this.#arrivals.selects(visit.service);
+    visit.isJudged = addressed.length > 0 || this.#arrivals.selects(visit.service);
     const refusal = visit.isJudged ? this.#arrivals.judge(visit, now) : undefined;
     if (refusal !== undefined) return refusal;
-    visit.pacer = visit.isJudged ? this.#arrivals.pacerOf(visit.service) : undefined;
+    visit.pacer = visit.isJudged ? this.#arrivals.pacerOf(visit) : undefined;
     visit.load = load;
     this.#inFlight += 1;
     load.running += 1;
+    if (addressed.length > 0) this.#countAddressed(addressed, 1);
     if (load.running === 1) this.#loads.set(load.key, load);
     if (peer !== this.#options.self) this.#ofPeers += 1;
     for (const watcher of this.#watchers) watcher.onEnter?.(visit);
@@ -181,6 +192,7 @@ export class Gate<Instance extends LocalInstance> {
     assert(load !== undefined, "inbound: an attempt has ended twice");
     visit.load = undefined;
     load.running -= 1;
+    if (visit.addressed.length > 0) this.#countAddressed(visit.addressed, -1);
     if (load.running === 0) this.#loads.delete(load.key);
     this.#inFlight -= 1;
     if (visit.peer !== this.#options.self) this.#ofPeers -= 1;
@@ -189,6 +201,15 @@ export class Gate<Instance extends LocalInstance> {
     for (const watcher of this.#watchers) watcher.onEnd(visit);
     // An error may have interrupted code that still refers to the row.
     if (visit.error === undefined) this.#spares.give(visit);
+  }
+
+  #countAddressed(addressed: readonly Addressed[], change: number): void {
+    for (const { service, isAccessOnly } of addressed) {
+      if (isAccessOnly) continue;
+      const count = this.inFlightThrough(service) + change;
+      if (count === 0) this.#addressed.delete(service);
+      else this.#addressed.set(service, count);
+    }
   }
 
   /** Peers send full service names; other forms are only parsed if that finds nothing. */

@@ -190,6 +190,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
     this.#phase = "closed";
     this.#http2?.onClose();
     this.#cancel();
+    this.#requests.pins.close(this.#conn);
     this.#context.onClosed(this);
   }
 

@@ -40,6 +40,10 @@ export class InstanceConnection implements ConnHandler, Server {
   isConnected = false;
   /** Must not be used for another request. */
   isRetired = false;
+  /** The client connection whose requests alone it takes; "" while it is shared. */
+  owner = "";
+  /** It may be logged in, and nothing says for which client, so it takes no further request. */
+  isSpent = false;
   hasHead = false;
   openedAt: number;
   idleSince = 0;
@@ -63,6 +67,8 @@ export class InstanceConnection implements ConnHandler, Server {
   /** Assigns a request, which the caller then writes. */
   begin(served: ServedRequest, isReused: boolean): void {
     this.served = served;
+    this.owner = served.owner;
+    this.isSpent = served.logsIn && served.owner === "";
     this.#isReused = isReused;
     this.#hasBytes = this.hasHead = this.#isAnswered = false;
     this.#informed = undefined;
@@ -263,7 +269,7 @@ export class InstanceConnection implements ConnHandler, Server {
     this.served = undefined;
     served.finish();
     served.release();
-    if (canGoOn && !this.conn.isClosed) this.#pool.released(this);
+    if (canGoOn && !this.isSpent && !this.conn.isClosed) this.#pool.released(this);
     else this.#leave(false);
   }
 

@@ -5,6 +5,9 @@
  * ran. An idle connection is therefore only reused well within the time that servers keep it open
  * (5 s in Node, unless Keep-Alive says otherwise). Some close it sooner, without saying when
  * (Gunicorn after 2 s), so requests that must not run twice use it for an even shorter time.
+ *
+ * NTLM and Negotiate log in a connection. Such a one belongs to the client connection that logged
+ * in, and stays open as long as that one does.
  */
 import { GrapevineError } from "../errors.ts";
 import { RESPONSE_HEAD_IDLE_MS } from "../limits.ts";
@@ -47,6 +50,9 @@ const HALF_OPEN_IDLE_MS = 60_000;
  */
 const REJECTION_IDLE_MS = 5_000;
 
+/** Closes a logged-in connection if the end of its client was never reported. Idle clients last 75 s. */
+const OWNED_IDLE_MS = 90_000;
+
 export interface PoolOptions<Target> {
   readonly clock: Clock;
   readonly dialer: Dialer<Target>;
@@ -62,6 +68,8 @@ export class InstancePool<Target> implements ConnectionPool {
   readonly #all = new Set<InstanceConnection>();
   /** The most recently used is last. */
   #idle: InstanceConnection[] = [];
+  /** Idle connections that are logged in, by their owner. The least recently used is first. */
+  readonly #owned = new Map<string, InstanceConnection>();
 
   constructor(target: Target, options: PoolOptions<Target>) {
     this.name = options.dialer.nameOf(target);
@@ -92,12 +100,23 @@ export class InstancePool<Target> implements ConnectionPool {
   released(connection: InstanceConnection): void {
     connection.idleSince = this.now();
     connection.conn.resume();
+    if (connection.owner !== "") {
+      this.#owned.get(connection.owner)?.abandon();
+      this.#owned.set(connection.owner, connection);
+      return;
+    }
     this.#idle.push(connection);
     if (this.#idle.length > this.#options.limits.idlePerTargetMax) this.#idle[0]?.abandon();
   }
 
+  /** Closes the connection of a client that has gone. One that is in use ends with its request. */
+  disown(owner: string): void {
+    this.#owned.get(owner)?.abandon();
+  }
+
   closed(connection: InstanceConnection): void {
     this.#all.delete(connection);
+    if (this.#owned.get(connection.owner) === connection) this.#owned.delete(connection.owner);
     const at = this.#idle.indexOf(connection);
     if (at >= 0) this.#idle.splice(at, 1);
   }
@@ -115,7 +134,7 @@ export class InstancePool<Target> implements ConnectionPool {
   }
 
   get counts(): { readonly active: number; readonly idle: number } {
-    const idle = this.#idle.length;
+    const idle = this.#idle.length + this.#owned.size;
     return { active: this.#all.size - idle, idle };
   }
 
@@ -142,7 +161,18 @@ export class InstancePool<Target> implements ConnectionPool {
     }
   }
 
-  #takeIdle({ isIdempotent }: ServedRequest): InstanceConnection | undefined {
+  #takeOwned(owner: string): InstanceConnection | undefined {
+    const connection = this.#owned.get(owner);
+    this.#owned.delete(owner);
+    if (connection === undefined || !(connection.isRetired || connection.conn.isClosed)) {
+      return connection;
+    }
+    connection.abandon();
+    return undefined;
+  }
+
+  #takeIdle({ isIdempotent, owner }: ServedRequest): InstanceConnection | undefined {
+    if (owner !== "") return this.#takeOwned(owner);
     const now = this.now();
     for (let last = this.#idle.at(-1); last !== undefined; last = this.#idle.at(-1)) {
       const idleMs = now - last.idleSince;
@@ -157,7 +187,8 @@ export class InstancePool<Target> implements ConnectionPool {
     return undefined;
   }
 
-  #reuseMs({ keepAliveMs }: InstanceConnection): number {
+  #reuseMs({ keepAliveMs, owner }: InstanceConnection): number {
+    if (owner !== "") return OWNED_IDLE_MS;
     const { idleMs, idleMsMax } = this.#options.limits;
     if (keepAliveMs === undefined) return idleMs;
     // Leaves a margin, because the server's timeout started earlier.
@@ -167,6 +198,10 @@ export class InstancePool<Target> implements ConnectionPool {
   /** Opens a connection. If that fails, fails the request and returns undefined. */
   #connect(served: ServedRequest): InstanceConnection | undefined {
     const { dialer, limits } = this.#options;
+    if (this.#all.size >= limits.connectionsPerTargetMax) {
+      // Its client logs in again.
+      this.#owned.values().next().value?.abandon();
+    }
     if (this.#all.size >= limits.connectionsPerTargetMax) {
       const message = `${limits.connectionsPerTargetMax} connections to ${this.name} are in use`;
       served.fail(new GrapevineError("overloaded", message));

@@ -26,7 +26,13 @@ import {
   REPLY,
   RESET,
 } from "../stream/frames.ts";
-import { type Opening, readOpening, requestStart, wantedBy } from "../stream/opening.ts";
+import {
+  extensionOf,
+  type Opening,
+  readOpening,
+  requestStart,
+  wantedBy,
+} from "../stream/opening.ts";
 import type { Stream, StreamEnd } from "../stream/stream.ts";
 import { ARRIVED_CONNECTION, ARRIVED_REQUEST, readArrivedRequest } from "./arrived-head.ts";
 import { ChunkWriter, writeFields } from "./chunk-writer.ts";
@@ -74,7 +80,14 @@ export function acceptInMemory<Instance extends LocalInstance>(
     }
     const body = kind === "tcp" ? start : bodyStart;
     const arrived = kind === "tcp" ? ARRIVED_CONNECTION : ARRIVED_REQUEST;
-    const visit = gate.admit(peer, found, opening.port, arrived, caller);
+    const visit = gate.admit(
+      peer,
+      found,
+      opening.port,
+      arrived,
+      caller,
+      extensionOf(opening).addressed,
+    );
     if (visit instanceof GrapevineError) {
       stream.reset(visit);
       return;

@@ -60,6 +60,10 @@ export class ServedRequest implements StreamEnd {
    * bypass the checks of agents, and could contain the identity of another caller.
    */
   isTlsOnly = false;
+  /** The client connection that its connection to the instance belongs to; "" if none. */
+  owner = "";
+  /** It may log its connection in, which no other client must then use. */
+  logsIn = false;
   /** Its caller decides how long to wait for the response. */
   isPatient = false;
   /** Set once the instance has answered with an error and will close the connection. The rest of the body is dropped. */
@@ -91,7 +95,7 @@ export class ServedRequest implements StreamEnd {
     served.stream = stream;
     served.isTunnel = (word & FLAG_TUNNEL) !== 0;
     served.isHead = served.isIdempotent = served.asksUpgrade = false;
-    served.isTlsOnly = served.isPatient = served.#isOver = false;
+    served.isTlsOnly = served.logsIn = served.isPatient = served.#isOver = false;
     served.writes = served.bodyBytes = 0;
     served.movedAt = clock.now();
     served.#clock = clock;
@@ -125,6 +129,7 @@ export class ServedRequest implements StreamEnd {
       return SCRATCH;
     }
     const isUnsized = (word & FLAG_UNSIZED) !== 0;
+    this.logsIn = head.hasConnectionLogin;
     this.isHead = head.method === METHOD_HEAD;
     this.isIdempotent = isIdempotentMethod(head.method);
     this.asksUpgrade = head.upgrade !== 0 && !isUnsized;

@@ -3,6 +3,7 @@
  * Requests to destinations outside the mesh take the same path, but are only accepted from this
  * node.
  */
+
 import { readText, writeText } from "../bytes/arena.ts";
 import { GrapevineError } from "../errors.ts";
 import { section } from "../http/field-lines.ts";
@@ -11,6 +12,7 @@ import { meshHostOf } from "../names.ts";
 import type { Timer } from "../seams.ts";
 import { FLAG_TUNNEL } from "../stream/frames.ts";
 import {
+  extensionOf,
   type Opening,
   openingName,
   readLeaving,
@@ -18,6 +20,7 @@ import {
   requestStart,
   wantedBy,
 } from "../stream/opening.ts";
+import type { OpeningExtension } from "../stream/opening-extension.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { Millis, NodeId } from "../types.ts";
 import { ARRIVED_CONNECTION, ARRIVED_REQUEST, readArrivedRequest } from "./arrived-head.ts";
@@ -87,6 +90,11 @@ export class Serving<Instance extends LocalInstance, Target> {
       return;
     }
     const opening = readOpening(at, start);
+    const extension = extensionOf(opening);
+    if (opening.name === "" && extension.pin !== "") {
+      this.#endPin(stream, extension);
+      return;
+    }
     const hasDeadline = opening.deadlineLeftMs !== undefined;
     const place = this.#find(stream.carrier.peer, isTunnel, opening);
     const body =
@@ -98,7 +106,7 @@ export class Serving<Instance extends LocalInstance, Target> {
       stream.reset(error as GrapevineError);
       return;
     }
-    const visit = this.#admit(stream.carrier.peer, isTunnel, place);
+    const visit = this.#admit(stream.carrier.peer, isTunnel, place, extension);
     if (visit instanceof GrapevineError) {
       stream.reset(visit);
       return;
@@ -115,20 +123,40 @@ export class Serving<Instance extends LocalInstance, Target> {
         hasDeadline || head.isGrpc,
       );
     } else {
-      const isOutside = place.instance === undefined;
-      const staysOpen = isTunnel || head.upgrade !== 0;
-      const connection = staysOpen
-        ? this.#follow(stream.carrier.peer, place, visit, isTunnel)
-        : undefined;
-      const { clock } = this.#options;
-      const served = ServedRequest.open(stream, word, clock, connection ?? visit, isOutside);
+      const served = this.#openServed(stream, word, place, visit, extension);
       served.isPatient = hasDeadline;
-      served.isTlsOnly = isTunnel && !place.isOutside && place.instance?.protocol !== "tcp";
-      if (connection !== undefined) connection.abort = served.abort.bind(served);
       const stop = served.encode(word, body, end);
       if (stop instanceof GrapevineError) served.fail(stop);
       else this.#poolOf(place.target).start(served, stop);
     }
+  }
+
+  #openServed(
+    stream: Stream,
+    word: number,
+    place: Place<Instance, Target>,
+    visit: Visit,
+    extension: OpeningExtension,
+  ): ServedRequest {
+    const isTunnel = (word & FLAG_TUNNEL) !== 0;
+    const isOutside = place.instance === undefined;
+    const staysOpen = isTunnel || head.upgrade !== 0;
+    const connection = staysOpen
+      ? this.#follow(stream.carrier.peer, place, visit, isTunnel, extension)
+      : undefined;
+    const { clock } = this.#options;
+    const served = ServedRequest.open(stream, word, clock, connection ?? visit, isOutside);
+    served.owner = ownerOf(stream, extension);
+    served.isTlsOnly = isTunnel && !place.isOutside && place.instance?.protocol !== "tcp";
+    if (connection !== undefined) connection.abort = served.abort.bind(served);
+    return served;
+  }
+
+  /** The client connection that the pin names has ended, and its logins must end with it. */
+  #endPin(stream: Stream, extension: OpeningExtension): void {
+    const owner = ownerOf(stream, extension);
+    for (const pool of this.#pools.values()) pool.disown(owner);
+    stream.reset(new GrapevineError("canceled", "the connections of the client are closed"));
   }
 
   /**
@@ -140,13 +168,14 @@ export class Serving<Instance extends LocalInstance, Target> {
     { instance, port, caller }: Place<Instance, Target>,
     visit: Visit,
     isTunnel: boolean,
+    { addressed }: OpeningExtension,
   ): OpenConnection | undefined {
     if (instance === undefined) return undefined;
     const { service, id } = instance;
     const { kind, method, path } = isTunnel ? ARRIVED_CONNECTION : ARRIVED_REQUEST;
     // A copy, because the head is gone by then.
     const kept = { kind, method, path, field: () => undefined };
-    const arrival = { service, instance: id, port, peer, caller, head: kept };
+    const arrival = { service, instance: id, port, peer, caller, head: kept, addressed };
     return this.#options.gate.connections.add(arrival, visit);
   }
 
@@ -204,10 +233,11 @@ export class Serving<Instance extends LocalInstance, Target> {
     peer: NodeId,
     isTunnel: boolean,
     { instance, port, caller }: Place<Instance, Target>,
+    { addressed }: OpeningExtension,
   ): Visit | GrapevineError {
     if (instance === undefined) return OUTSIDE_VISIT;
     const arrived = isTunnel ? ARRIVED_CONNECTION : ARRIVED_REQUEST;
-    return this.#options.gate.admit(peer, instance, port, arrived, caller);
+    return this.#options.gate.admit(peer, instance, port, arrived, caller, addressed);
   }
 
   #poolOf(target: Target): InstancePool<Target> {
@@ -254,6 +284,11 @@ export class Serving<Instance extends LocalInstance, Target> {
       if (this.#all.length > 0) this.#watch();
     });
   }
+}
+
+/** Includes the peer, so that no agent can use the logins of another one's clients. */
+function ownerOf({ carrier }: Stream, { pin }: OpeningExtension): string {
+  return pin === "" ? "" : `${carrier.peer} ${pin}`;
 }
 
 /** HTTP/1.0 needs no host, but HTTP/2 servers reset a request whose :authority is empty. */

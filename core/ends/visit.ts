@@ -2,7 +2,7 @@
  * An attempt at an instance of this host, from its admission to its end. Policies, metrics and traces all read
  * the same row, which the gate uses again for a later attempt.
  */
-import type { Arrival, ArrivedHead, ServedAttempt } from "../arrival.ts";
+import type { Addressed, Arrival, ArrivedHead, ServedAttempt } from "../arrival.ts";
 import type { GrapevineError } from "../errors.ts";
 import type { Pacer } from "../stream/pacer.ts";
 import type { TraceId } from "../trace.ts";
@@ -39,6 +39,7 @@ export class VisitRow<Instance> implements Visit, Arrival, ServedAttempt {
   peer = "" as NodeId;
   caller = "";
   head: ArrivedHead = ARRIVED_CONNECTION;
+  addressed: readonly Addressed[] = [];
   readonly trace: TraceId = [0, 0, 0, 0];
   startedAt = 0 as Millis;
   /** Undefined unless the attempt is in flight. */

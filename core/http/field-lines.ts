@@ -111,6 +111,7 @@ function resetFields(): void {
   head.isGrpc = head.isForwarded = head.isOfPage = head.announcesTrailers = head.hasB3 = false;
   head.upgrade = head.upgradeEnd = head.traceparent = 0;
   head.credentials = 0;
+  head.hasConnectionLogin = false;
   head.key = head.keyEnd = head.keepAlive = head.keepAliveEnd = 0;
   section.count = section.hosts = section.optionBytes = 0;
   section.hasClose = section.hasKeepAlive = section.hasUpgrade = section.hasH2c = false;
@@ -167,6 +168,9 @@ function takeField(line: number, colon: number, stop: number, start: number, end
       head.hasB3 ||= isName(line, X_B3);
       head.isGrpc ||= isName(line, CONTENT_TYPE) && isName(skipBlanks(colon + 1), GRPC);
       return takeOwn(line, colon, stop, start, end);
+    case 13:
+      head.hasConnectionLogin ||= isName(line, AUTHORIZATION) && isConnectionScheme(colon);
+      return takeOwn(line, colon, stop, start, end);
     case 14:
       if (isName(line, CONTENT_LENGTH)) return takeLength(colon, stop, start, end);
       head.isOfPage ||= isName(line, FETCH_SITE);
@@ -209,6 +213,9 @@ const PROXY_CONNECTION = latin1("proxy-connection");
 const TRANSFER_ENCODING = latin1("transfer-encoding");
 /** Proxy-Authenticate, Proxy-Authorization and Proxy-Authentication-Info. */
 const PROXY_AUTH = latin1("proxy-auth");
+const AUTHORIZATION = latin1("authorization");
+/** The beginnings of NTLM, Negotiate, Nego2 and Kerberos (RFC 4559). */
+const CONNECTION_SCHEMES = ["ntlm", "nego", "kerb"].map(latin1);
 const ORIGIN = latin1("origin");
 const CONTENT_TYPE = latin1("content-type");
 const GRPC = latin1("application/grpc");
@@ -226,6 +233,12 @@ function isName(at: number, lower: Uint8Array): boolean {
     if (((memory[at + i] as number) | 32) !== lower[i]) return false;
   }
   return true;
+}
+
+function isConnectionScheme(colon: number): boolean {
+  const value = skipBlanks(colon + 1);
+  for (const scheme of CONNECTION_SCHEMES) if (isName(value, scheme)) return true;
+  return false;
 }
 
 export function skipBlanks(at: number): number {

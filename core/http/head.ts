@@ -55,6 +55,8 @@ export const head = {
   isForwarded: false,
   /** There is an Origin or Sec-Fetch-Site field, as browsers send for web pages. */
   isOfPage: false,
+  /** Authorization has a scheme that logs in the connection instead of the request, such as NTLM. */
+  hasConnectionLogin: false,
   /** The value of a well-formed traceparent field. */
   traceparent: 0,
   /** There is a b3, X-B3-TraceId, X-B3-Sampled or X-B3-Flags field. */

@@ -4,10 +4,12 @@
  */
 
 /** The protocol version of this agent, and the oldest one that it supports. */
-const LINK_VERSION = 3;
+const LINK_VERSION = 4;
 const LINK_VERSION_OLDEST = 2;
 /** Earlier versions close the link when credit is taken back. */
 export const NEGATIVE_CREDIT_VERSION = 3;
+/** Earlier versions would read the extension of an opening as a part of its port. */
+export const OPENING_EXTENSION_VERSION = 4;
 
 /** Fits into one Noise message: 65,535 bytes less the tag and the message kind. */
 export const BATCH_BYTES = 65_535 - 16 - 1;

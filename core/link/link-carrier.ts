@@ -16,6 +16,7 @@ export interface CarrierHost {
   readonly held: HeldBytes;
   /** The peer accepts negative credit. */
   readonly mayNarrow: boolean;
+  readonly acceptsExtension: boolean;
   takeFromPool(wanted: number): number;
   giveToPool(bytes: number): void;
   /** Greater than all previous ids. */
@@ -60,6 +61,10 @@ export class LinkCarrier extends Carrier {
 
   get isFull(): boolean {
     return this.#lane.queuedBytes > FULL_BYTES;
+  }
+
+  override get acceptsExtension(): boolean {
+    return this.#host.acceptsExtension;
   }
 
   override open(end: StreamEnd): Stream {

@@ -8,7 +8,12 @@ import { type Executed, GrapevineError } from "../errors.ts";
 import type { Clock, CloseReason, LinkChannel } from "../seams.ts";
 import type { Millis, NodeId } from "../types.ts";
 import { type CallDone, CallTable, ServedCalls } from "./calls.ts";
-import { type LinkConfig, NEGATIVE_CREDIT_VERSION, ONE_WAY } from "./config.ts";
+import {
+  type LinkConfig,
+  NEGATIVE_CREDIT_VERSION,
+  ONE_WAY,
+  OPENING_EXTENSION_VERSION,
+} from "./config.ts";
 import { encodeError, linkLost } from "./failures.ts";
 import {
   type Agreed,
@@ -276,6 +281,10 @@ export class Mux implements FrameSink, CarrierHost {
 
   get mayNarrow(): boolean {
     return (this.#hello?.version ?? 0) >= NEGATIVE_CREDIT_VERSION;
+  }
+
+  get acceptsExtension(): boolean {
+    return Math.min(this.#hello?.version ?? 0, this.config.version) >= OPENING_EXTENSION_VERSION;
   }
 
   takeFromPool(wanted: number): number {

@@ -2,6 +2,7 @@
  * The effect of a service's routes on one request: its destination, timeouts, retry rules, and the
  * changes to the heads of the request and the response.
  */
+
 import { SCRATCH, SCRATCH_BYTES, writeText } from "../bytes/arena.ts";
 import { GrapevineError } from "../errors.ts";
 import type { HeaderEdit } from "../http/header-edits.ts";
@@ -11,7 +12,11 @@ import { headField, rewriteRequest, rewriteResponse } from "../http/rewrite-head
 import { NO_FIELDS } from "../http/syntax.ts";
 import type { DecisionRecord, Draft } from "../record.ts";
 import type { Clock } from "../seams.ts";
+import type { Carrier } from "../stream/carrier.ts";
+import { formatExtension } from "../stream/opening-extension.ts";
+import type { ServiceKey } from "../types.ts";
 import type { InstanceView, MeshView } from "../view.ts";
+import type { ConnectionPin, Login } from "./connection-pins.ts";
 import type { ExternalHost } from "./external-hosts.ts";
 import { type Destination, type FrontRequest, type GatewayEntry, NOWHERE } from "./front.ts";
 import type {
@@ -24,7 +29,7 @@ import type {
   Routing,
 } from "./routing.ts";
 import type { Services } from "./services.ts";
-import { pinnedInstance, type Session, sessionEdits } from "./sessions.ts";
+import { isUsable, pinnedInstance, type Session, sessionEdits } from "./sessions.ts";
 
 export interface AppliedRoutesOptions {
   readonly clock: Clock;
@@ -46,6 +51,10 @@ export class AppliedRoutes {
   /** The destination chosen by a route or, without one, by the caller. */
   #destination = NOWHERE;
   #forwarding: Forwarding | undefined;
+  /** Set if the request belongs to a login of its client's connection. */
+  #pin: ConnectionPin | undefined;
+  /** The instance was chosen for the sake of a session or a login, not by the caller. */
+  #isSticky = false;
 
   constructor(options: AppliedRoutesOptions) {
     this.#options = options;
@@ -54,7 +63,8 @@ export class AppliedRoutes {
   /** Starts over with a request to which no route has been applied yet. */
   open(destination: Destination): void {
     this.#destination = destination;
-    this.#forwarding = undefined;
+    this.#forwarding = this.#pin = undefined;
+    this.#isSticky = false;
   }
 
   get destination(): Destination {
@@ -69,6 +79,11 @@ export class AppliedRoutes {
     return this.#forwarding?.mirrors ?? NONE;
   }
 
+  /** The service that the caller addressed, if one of its routes has chosen the destination. */
+  get parent(): ServiceKey | undefined {
+    return this.#destination.kind === "mesh" ? this.#destination.parent : undefined;
+  }
+
   /** Rewrites the head in SCRATCH. Returns the response if the route answers the request itself. */
   apply(request: FrontRequest, record: Draft<DecisionRecord>): DirectAnswer | undefined {
     const decision = decide(request, this.#options);
@@ -76,9 +91,52 @@ export class AppliedRoutes {
     const backend = decision.kind === "forward" ? decision.backend.service : null;
     record.route = { ...decision.note, backend };
     if (decision.kind === "answer") return decision;
-    this.#destination = { kind: "mesh", ...decision.backend, instance: decision.instance };
+    // A Gateway is not a service, even if one has the same name.
+    const isToService = request.entry === undefined && request.destination.kind === "mesh";
+    const parent = isToService ? request.destination.service : undefined;
+    this.#destination = { kind: "mesh", ...decision.backend, instance: decision.instance, parent };
     this.#forwarding = decision;
+    this.#isSticky = decision.session !== undefined;
     return undefined;
+  }
+
+  /** Leads the request to where its client's connection has logged in. `logsIn`: it tries to now. */
+  followLogin(pin: ConnectionPin, logsIn: boolean, record: Draft<DecisionRecord>): void {
+    const chosen = this.#destination;
+    const known = pin.find(this.#login(chosen))?.destination;
+    if (known !== undefined || logsIn) this.#pin = pin;
+    if (known?.kind !== "mesh" || chosen.kind !== "mesh" || chosen.instance !== undefined) return;
+    const view = this.#options.view();
+    const instances = view.services.get(known.service)?.instances ?? [];
+    if (!instances.some((each) => each.id === known.instance && isUsable(each, view))) return;
+    this.#destination = { ...known, parent: chosen.parent };
+    this.#isSticky = true;
+    if (record.route !== null) record.route = { ...record.route, backend: known.service };
+  }
+
+  #login(destination: Destination): Login {
+    const rule = this.#forwarding?.note.rule ?? null;
+    return { destination, rule, routing: this.#options.routing() };
+  }
+
+  /** What the agent at the other end of the carrier must know besides the instance. */
+  extensionFor(carrier: Carrier, to: InstanceView | undefined, request: FrontRequest): string {
+    const { parent } = this;
+    const isPlain = parent === undefined && this.#pin === undefined && to?.registered === undefined;
+    if (isPlain || !carrier.acceptsExtension) return "";
+    this.#pin?.agents.add(carrier.peer);
+    const own = to?.registered?.service ?? to?.service;
+    const isCopy = request.isMirror === true;
+    const isRewritten = isCopy || this.#forwarding?.target !== undefined;
+    // The instance's own services judge the request anyway, but only by the path that they receive.
+    const isOwn = parent === own || parent === to?.service;
+    return formatExtension({
+      parent: isOwn && !isRewritten ? "" : (parent ?? ""),
+      isAccessOnly: isCopy || isOwn,
+      selecting: to === undefined || to.service === own ? "" : to.service,
+      pin: this.#pin?.id ?? "",
+      path: isRewritten ? request.head.path : "",
+    });
   }
 
   /** The declared external host that the request is sent to; undefined if it is sent to none. */
@@ -100,7 +158,7 @@ export class AppliedRoutes {
   readKey({ head, remote }: FrontRequest): string | undefined {
     const destination = this.#destination;
     if (destination.kind !== "mesh") return undefined;
-    const keyOf = this.#options.services.keyReaderOf(destination.service);
+    const keyOf = this.#options.services.keyReaderOf(destination.service, destination.parent);
     return keyOf?.(routedRequest(head, destination.port), remote);
   }
 
@@ -108,18 +166,24 @@ export class AppliedRoutes {
   isFailure(status: number): boolean {
     const statuses = this.limits.retry?.statuses;
     if (statuses !== undefined) return statuses.includes(status);
-    return status >= 500 && this.#forwarding?.session === undefined;
+    return status >= 500 && !this.#isSticky;
   }
 
   /** After a failure a session may move on to another instance. */
   releaseSession(): void {
     const destination = this.#destination;
-    if (this.#forwarding?.session === undefined || destination.kind !== "mesh") return;
+    if (!this.#isSticky || destination.kind !== "mesh") return;
     this.#destination = { ...destination, instance: undefined };
   }
 
-  /** Rewrites the response head in SCRATCH. */
+  /** Rewrites the response head in SCRATCH, and notes where sessions and logins continue. */
   editResponse(from: InstanceView | undefined): void {
+    if (this.#pin !== undefined) {
+      const place = this.#destination;
+      this.#pin.remember(
+        this.#login(place.kind === "mesh" ? { ...place, instance: from?.id } : place),
+      );
+    }
     if (this.#forwarding === undefined) return;
     const { responseEdits, session } = this.#forwarding;
     rewriteResponse(responseEdits);
@@ -152,9 +216,6 @@ function decide(
   const { service, port } = destination;
   const table = entry?.table ?? routing.find(service, port, options.namespace);
   if (table === undefined) return undefined;
-  // Routes attach to a service, so they have no effect if it does not exist.
-  const isThere = view.services.has(service) || routing.isDeclared(service);
-  if (entry === undefined && !isThere) return undefined;
   const isTunnel = head.kind === "tcp";
   if (isTunnel && table.kind === "http") return undefined;
   const decision = table.decide(routedRequest(head, port, entry, pinnedIn(view, options.clock)));

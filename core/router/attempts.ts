@@ -129,7 +129,7 @@ export class Attempts {
   /** Returns the candidate for the next attempt, which is valid until the next search, or why there is none. */
   search(to: MeshDestination, head: RequestHead, now: Millis): CandidateChoice | GrapevineError {
     const view = this.#options.view();
-    const state = this.#services.find(to.service, view);
+    const state = this.#services.find(to.service, view, to.parent);
     this.#state = state;
     this.record.viewVersion = view.version;
     if (state === undefined) return unknownService(to.service, view);
@@ -147,7 +147,7 @@ export class Attempts {
     const choice = search.run(state, view, question, now);
     this.record.preference = search.preference;
     this.#noteCandidates(search.notes);
-    return choice ?? noCandidate(to.service, question, search.tally);
+    return choice ?? noCandidate(state.view, question, search.tally);
   }
 
   #noteCandidates(notes: readonly CandidateRecord[]): void {

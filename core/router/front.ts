@@ -16,6 +16,8 @@ export type Destination =
       readonly instance: string | undefined;
       /** The requested port; 80 by default. */
       readonly port: number;
+      /** The service that the caller addressed, if one of its routes chose this one. */
+      readonly parent?: ServiceKey | undefined;
     }
   | { readonly kind: "outside"; readonly host: string; readonly port: number };
 
@@ -61,6 +63,8 @@ export interface FrontRequest {
   readonly isMirror?: boolean;
   /** The user of the proxy, if the client sent one. */
   readonly user?: ProxyUser | undefined;
+  /** The client's connection, if further requests may follow on it. Only its identity counts. */
+  readonly connection?: object | undefined;
 }
 
 export const NOWHERE: Destination = { kind: "outside", host: "", port: 0 };
@@ -79,6 +83,7 @@ export function blankFront(): FrontRow {
     entry: undefined,
     isMirror: false,
     user: undefined,
+    connection: undefined,
   };
 }
 
@@ -100,4 +105,5 @@ export function copyFront(from: FrontRequest, to: FrontRow): void {
   to.entry = from.entry;
   to.isMirror = from.isMirror === true;
   to.user = from.user;
+  to.connection = from.connection;
 }

@@ -8,7 +8,7 @@ import type { Clock } from "../seams.ts";
 import type { AcceptStream, Carrier } from "../stream/carrier.ts";
 import { FLAG_END, FLAG_TUNNEL, REPLY } from "../stream/frames.ts";
 import { DEAF, type Stream, type StreamEnd } from "../stream/stream.ts";
-import type { Millis } from "../types.ts";
+import type { Millis, ServiceKey } from "../types.ts";
 import type { InstanceView } from "../view.ts";
 
 export interface InjectedFault {
@@ -19,8 +19,8 @@ export interface InjectedFault {
   readonly carrier: Carrier | undefined;
 }
 
-/** What befalls an attempt at the instance, if anything does. */
-export type FaultAt = (instance: InstanceView) => InjectedFault | undefined;
+/** What befalls an attempt at the instance, if anything does. `parent`: the service whose route chose it. */
+export type FaultAt = (instance: InstanceView, parent?: ServiceKey) => InjectedFault | undefined;
 
 /** Answers in place of the instance. TCP has no answers: the connection is reset. */
 export function answerWith(status: number): AcceptStream {

@@ -8,7 +8,7 @@ import { BodyReader } from "../http/body.ts";
 import { head, REFUSED } from "../http/head.ts";
 import { MIRROR_BYTES_MAX } from "../limits.ts";
 import type { Caller } from "./caller.ts";
-import type { FrontRequest } from "./front.ts";
+import type { FrontRequest, MeshDestination } from "./front.ts";
 import type { Request } from "./request.ts";
 import type { Requests } from "./requests.ts";
 import type { Backend } from "./routing.ts";
@@ -28,14 +28,20 @@ export class Mirror implements Caller {
   constructor(
     home: Requests,
     front: FrontRequest,
-    to: Backend,
+    to: Backend & Pick<MeshDestination, "parent">,
     bodyKind: number,
     at: number,
     end: number,
   ) {
     this.#body.begin(bodyKind, Math.max(0, head.length));
     const destination = { kind: "mesh", instance: undefined, ...to } as const;
-    const copy = { ...front, destination, listener: "mirror", isMirror: true };
+    const copy = {
+      ...front,
+      destination,
+      listener: "mirror",
+      isMirror: true,
+      connection: undefined,
+    };
     this.#request = home.create(copy, this.#body, this);
     this.#request.begin(at, end);
   }

@@ -4,7 +4,7 @@
  */
 import { GrapevineError } from "../errors.ts";
 import type { ServiceKey } from "../types.ts";
-import type { MeshView } from "../view.ts";
+import type { MeshView, ServiceView } from "../view.ts";
 import type { CandidateQuestion, Tally } from "./candidates.ts";
 import type { ServiceState } from "./services.ts";
 
@@ -74,14 +74,16 @@ function misfit(
 
 /** For a service of which no instance may be used now. */
 export function noCandidate(
-  key: ServiceKey,
+  { key, isUnregistered }: ServiceView,
   question: CandidateQuestion,
   tally: Tally,
 ): GrapevineError {
   const what = question.named === undefined ? key : `instance ${question.named} of ${key}`;
   const found = [...tally].map(([verdict, count]) => `${count} ${verdict.replace("_", " ")}`);
-  const detail =
-    found.length > 0 ? found.join(", ") : "every agent that offered it is dead or has left";
+  const absence = isUnregistered
+    ? "a policy declares it, but no instance is registered or selected"
+    : "every agent that offered it is dead or has left";
+  const detail = found.length > 0 ? found.join(", ") : absence;
   const code = tally.has("full")
     ? "overloaded"
     : tally.has("breaker_open")

@@ -4,6 +4,7 @@
  * of this one. Every request ends once: its caller is notified, unless it has given up, and one decision
  * record is published.
  */
+
 import { buffer, endLine, literal, readText, SCRATCH, writeLiteral } from "../bytes/arena.ts";
 import { GrapevineError, isRequestErrorCode, type RequestErrorCode } from "../errors.ts";
 import type { BodyReader } from "../http/body.ts";
@@ -33,10 +34,11 @@ import {
   KIND_MASK,
   REPLY,
 } from "../stream/frames.ts";
-import { type Opening, openingName } from "../stream/opening.ts";
+import { blankOpening, type Opening, openingName } from "../stream/opening.ts";
 import type { Stream, StreamEnd } from "../stream/stream.ts";
 import { halfOfId, TRACEPARENT_BYTES, writeTraceparent } from "../trace.ts";
 import type { Millis, NodeId } from "../types.ts";
+import { registeredPort } from "../view.ts";
 import { isOverlong, OVERLONG } from "./added-fields.ts";
 import { AppliedRoutes, writeAnswer } from "./applied-routes.ts";
 import { Attempt } from "./attempt.ts";
@@ -69,7 +71,7 @@ const TUNNEL_HEAD: ResponseHead = { status: 200, reason: "", headers: NO_FIELDS,
 const CODES: Readonly<Record<number, RequestErrorCode>> = { 404: "no_route", 421: "misdirected" };
 
 const NOBODY: Caller = { onInform() {}, onReply() {}, onBody() {}, onFail() {}, onRoom() {} };
-const opening: Opening = { idHigh: 0, idLow: 0, deadlineLeftMs: undefined, port: 0, name: "" };
+const opening = blankOpening();
 
 export class Request implements StreamEnd, CarrierWaiter {
   id = "";
@@ -141,7 +143,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     if (!this.#isReusable) return;
     this.#isReusable = false;
     this.#caller = NOBODY;
-    this.#external = this.#deadlineTimer = this.#front.key = undefined;
+    this.#external = this.#deadlineTimer = this.#front.key = this.#front.connection = undefined;
     this.#front.head.path = "";
     this.#firstAttempt.clear();
     this.#attempts.clear();
@@ -190,14 +192,20 @@ export class Request implements StreamEnd, CarrierWaiter {
   }
 
   #mirror(bodyKind: number, at: number, end: number): void {
+    const { parent } = this.#routes;
     this.#mirrors = this.#routes.mirrors.map(
-      (to) => new Mirror(this.#home, this.#front, to, bodyKind, at, end),
+      (to) => new Mirror(this.#home, this.#front, { ...to, parent }, bodyKind, at, end),
     );
   }
 
   /** Gives the answer if the routes of the service have one themselves. */
   #applyRoutes(): DirectAnswer | undefined {
+    const { connection } = this.#front;
+    const { pins } = this.#home;
+    const logsIn = head.hasConnectionLogin;
     const answer = this.#routes.apply(this.#front, this.#record);
+    const pin = connection && (logsIn ? pins.open(connection, this.id) : pins.find(connection));
+    if (pin !== undefined) this.#routes.followLogin(pin, logsIn, this.#record);
     const { requestMs } = this.#routes.limits;
     if (requestMs > 0) this.#deadlineAt ??= (this.#startedAt + requestMs) as Millis;
     return answer;
@@ -440,7 +448,8 @@ export class Request implements StreamEnd, CarrierWaiter {
     this.#attempt = attempt;
     const { attemptMs } = this.#routes.limits;
     if (attemptMs > 0) this.#limitTime(attempt, attemptMs, now);
-    const fault = choice && this.#home.options.faultAt?.(choice.target.instance);
+    const parent = this.#front.isMirror === true ? undefined : this.#routes.parent;
+    const fault = choice && this.#home.options.faultAt?.(choice.target.instance, parent);
     if (fault !== undefined) {
       attempt.fault = fault;
       row.fault = fault.note;
@@ -464,10 +473,10 @@ export class Request implements StreamEnd, CarrierWaiter {
     const delayMs = attempt.fault?.delayMs ?? 0;
     if (delayMs > 0) stream.end = new DelayedEnd(stream, this.#home.options.clock, delayMs);
     attempt.stream = stream;
-    if (this.#outgoing.openStream(stream, this.#opening(attempt))) this.#caller.onRoom();
+    if (this.#outgoing.openStream(stream, this.#opening(attempt, carrier))) this.#caller.onRoom();
   }
 
-  #opening({ target }: Attempt): Opening {
+  #opening({ target }: Attempt, carrier: Carrier): Opening {
     const { remote, user } = this.#front;
     const { destination } = this.#routes;
     const hasDeadline = this.#deadlineAt !== undefined;
@@ -478,7 +487,8 @@ export class Request implements StreamEnd, CarrierWaiter {
     opening.deadlineLeftMs = hasDeadline
       ? this.#deadlineLeft(this.#now())
       : this.#routes.limits.attemptMs || undefined;
-    opening.port = destination.port;
+    opening.port = registeredPort(target?.instance, destination.port);
+    opening.extension = this.#routes.extensionFor(carrier, target?.instance, this.#front);
     opening.name = openingName(place, workloadOf(user), isLeaving ? remote : undefined);
     return opening;
   }

@@ -19,6 +19,7 @@ import type { ChoiceOptions } from "./attempts.ts";
 import type { CallChains } from "./call-chains.ts";
 import type { Caller } from "./caller.ts";
 import { CandidateSearch } from "./candidates.ts";
+import { ConnectionPins } from "./connection-pins.ts";
 import type { FrontRequest } from "./front.ts";
 import type { FaultAt } from "./injected-faults.ts";
 import type { BreakerState } from "./policy.ts";
@@ -74,6 +75,7 @@ const CHECK_MS = 100;
 
 export class Requests {
   readonly options: RequestsOptions;
+  readonly pins: ConnectionPins;
   readonly #running: Request[] = [];
   readonly #ids: Random;
   readonly #search: CandidateSearch;
@@ -82,6 +84,7 @@ export class Requests {
 
   constructor(options: RequestsOptions) {
     this.options = options;
+    this.pins = new ConnectionPins(options.carrierTo);
     this.#ids = options.random.fork("request ids");
     this.#search = new CandidateSearch(options.random, options.policies);
   }
@@ -157,9 +160,14 @@ export class Requests {
 
   /** The state of the breaker for an instance; closed if nothing was ever sent to it. */
   breakerOf({ service, id, agent }: InstanceView): BreakerState {
-    const targets = this.options.services.peek(service)?.targets;
-    const target = targets?.find((each) => each.id === id && each.instance.agent === agent);
-    return target?.breaker.state(this.now()) ?? "closed";
+    const states = this.options.services
+      .peekAll(service)
+      .flatMap(
+        ({ targets }) =>
+          targets.find((each) => each.id === id && each.instance.agent === agent) ?? [],
+      )
+      .map(({ breaker }) => breaker.state(this.now()));
+    return states.find((state) => state !== "closed") ?? "closed";
   }
 
   snapshot(): RequestsSnapshot {

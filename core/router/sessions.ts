@@ -80,7 +80,7 @@ export function sessionEdits(
   return [{ kind: "append", name: "Set-Cookie", value: cookie }];
 }
 
-function isUsable({ agent, health, conflict }: InstanceView, view: MeshView): boolean {
+export function isUsable({ agent, health, conflict }: InstanceView, view: MeshView): boolean {
   const state = view.members.get(agent)?.state;
   return health === "passing" && !conflict && (state === "alive" || state === "suspect");
 }

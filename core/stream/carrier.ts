@@ -79,6 +79,11 @@ export abstract class Carrier implements PageHolder {
     return this.#lastOpened;
   }
 
+  /** Whether the peer reads the extension of an opening. */
+  get acceptsExtension(): boolean {
+    return true;
+  }
+
   open(end: StreamEnd): Stream {
     this.#lastAsked = this.takeStreamId();
     const stream = new Stream(this, this.#lastAsked, false, end);

@@ -40,6 +40,10 @@ export class AccessControl implements ArrivalPolicy {
     this.#table = new AccessTable(documents, this.#table);
   }
 
+  follows(): boolean {
+    return true;
+  }
+
   selects(service: ServiceKey): boolean {
     return this.#table.find(service) !== undefined;
   }

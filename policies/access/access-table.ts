@@ -26,6 +26,9 @@ export interface Policy {
   readonly rules: readonly AccessRule[];
 }
 
+/** Peers name the services that their callers addressed. A full cache is cleared. */
+const SERVICES_MAX = 16_384;
+
 export class AccessTable {
   readonly #namespaces = new Map<string, Policy[]>();
   /** Compiled on demand, so only for this agent's services. */
@@ -59,6 +62,7 @@ export class AccessTable {
       ({ targets }) => targets === undefined || targets.includes(service),
     );
     const found = policies.length === 0 ? undefined : accessOf(policies);
+    if (this.#services.size >= SERVICES_MAX) this.#services.clear();
     this.#services.set(service, found);
     return found;
   }

@@ -67,11 +67,17 @@ export class FaultInjection {
   }
 
   /** The first fault that strikes an attempt at the instance. */
-  faultAt({ service, id }: InstanceView): InjectedFault | undefined {
+  faultAt(
+    { service, id, registered }: InstanceView,
+    parent?: ServiceKey,
+  ): InjectedFault | undefined {
     if (this.#faults.length === 0) return undefined;
     this.#dropEnded();
     for (const { services, instances, share, fault } of this.#faults) {
-      if (!services.includes(service) || instances?.includes(id) === false) continue;
+      const isTarget = services.some(
+        (each) => each === service || each === parent || each === registered?.service,
+      );
+      if (!isTarget || instances?.includes(registered?.id ?? id) === false) continue;
       if (share === 1 || this.#options.random.float() < share) return fault;
     }
     return undefined;

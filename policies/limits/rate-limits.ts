@@ -4,7 +4,7 @@
  * individual callers: each agent enforces a share equal to its share of the service's traffic, plus
  * 10%.
  */
-import type { Arrival, ArrivalPolicy } from "../../core/arrival.ts";
+import type { Addressed, Arrival, ArrivalPolicy } from "../../core/arrival.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import { KeyedBuckets } from "../../core/rate/keyed-buckets.ts";
@@ -112,6 +112,10 @@ export class RateLimits implements ArrivalPolicy {
     return [...this.#services.values()].flat().map(({ document, service, isDryRun, refused }) => {
       return { policy: `${document.namespace}/${document.name}`, service, isDryRun, refused };
     });
+  }
+
+  follows({ isAccessOnly }: Addressed): boolean {
+    return !isAccessOnly;
   }
 
   selects(service: ServiceKey): boolean {

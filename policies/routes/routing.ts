@@ -4,14 +4,17 @@
  * namespace (consumer routes) apply to callers from there, instead of the producer routes. A change
  * only recompiles the affected services, so that traffic splits of the others are not reset.
  */
+
 import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ExternalHosts } from "../../core/router/external-hosts.ts";
 import type { RouteTable, Routing } from "../../core/router/routing.ts";
 import type { Random } from "../../core/seams.ts";
 import type { ServiceKey } from "../../core/types.ts";
+import type { ServiceDeclaration } from "../../core/view.ts";
 import { faultsOf } from "../documents/kinds.ts";
 import { DeclaredHosts } from "../egress/declared-hosts.ts";
+import { backendsOf, declareServices, isService } from "../services/declarations.ts";
 import { isRoute, ROUTE_KINDS, Route } from "./route.ts";
 import type { ServiceSpec } from "./specs.ts";
 import { TABLES } from "./table.ts";
@@ -60,12 +63,15 @@ export function winningKind(routes: readonly Route[]): (typeof ROUTE_KINDS)[numb
 /** The routes of one service. */
 class ServiceRoutes {
   readonly documents: readonly PolicyDocument[];
+  readonly backends: readonly ServiceKey[];
   readonly #producers: PortTables;
   /** Keyed by the namespace of the routes, which is also that of the callers. */
   readonly #consumers = new Map<string, PortTables>();
 
   constructor(namespace: string, attachments: readonly Attachment[], random: Random) {
     this.documents = attachments.map(({ route }) => route.document);
+    const backends = attachments.flatMap(({ route }) => backendsOf(route));
+    this.backends = [...new Set(backends.map(({ service }) => service))];
     const groups = new Map<string, Attachment[]>([[namespace, []]]);
     for (const attachment of attachments) {
       const from = attachment.route.document.namespace;
@@ -91,6 +97,7 @@ function http2Ports({ object }: PolicyDocument): readonly number[] {
 
 export class CompiledRouting implements Routing {
   readonly externalHosts: ExternalHosts;
+  readonly declarations: readonly ServiceDeclaration[];
   readonly #services = new Map<ServiceKey, ServiceRoutes>();
   /** The HTTP/2 ports declared by Service objects. */
   readonly #declared = new Map<ServiceKey, readonly number[]>();
@@ -101,7 +108,7 @@ export class CompiledRouting implements Routing {
     this.externalHosts = new DeclaredHosts(documents);
     const attached = new Map<ServiceKey, Attachment[]>();
     for (const document of documents) {
-      if (document.group === "" && document.kind === "Service") {
+      if (isService(document)) {
         this.#declared.set(serviceKey(document.namespace, document.name), http2Ports(document));
       }
       const route = isRoute(document) ? this.#understand(document, former) : undefined;
@@ -120,6 +127,12 @@ export class CompiledRouting implements Routing {
       const routes = isSame ? known : new ServiceRoutes(namespace, attachments, random);
       this.#services.set(service, routes);
     }
+    this.declarations = declareServices(documents.filter(isService), this.#routes.values());
+  }
+
+  /** The services to which the routes of this one may send its requests. */
+  backendsOf(service: ServiceKey): readonly ServiceKey[] {
+    return this.#services.get(service)?.backends ?? [];
   }
 
   find(service: ServiceKey, port: number, namespace: string): RouteTable | undefined {

@@ -138,5 +138,10 @@ export interface RouteSpec {
 
 /** The fields of a Service that are used here. */
 export interface ServiceSpec {
-  readonly ports?: readonly { readonly port: number; readonly appProtocol?: string }[];
+  readonly selector?: unknown;
+  readonly ports?: readonly {
+    readonly port: number;
+    readonly targetPort?: number | string;
+    readonly appProtocol?: string;
+  }[];
 }

@@ -60,9 +60,43 @@ export class SettingsTable {
     return [...this.#services.values()].some(({ keyOf }) => keyOf !== undefined);
   }
 
-  find(service: ServiceKey): ServiceSettings {
-    return this.#services.get(service) ?? SERVICE_DEFAULTS;
+  /** With a `parent`, the settings for the requests that its routes send to the service. */
+  find(service: ServiceKey, parent?: ServiceKey): ServiceSettings {
+    const own = this.#services.get(service);
+    const inherited = parent === undefined ? undefined : this.#services.get(parent);
+    if (own === undefined || inherited === undefined || own === inherited) {
+      return own ?? inherited ?? SERVICE_DEFAULTS;
+    }
+    const byParent = combined.get(own) ?? new WeakMap<ServiceSettings, ServiceSettings>();
+    const settings = byParent.get(inherited) ?? combine(own, inherited);
+    combined.set(own, byParent.set(inherited, settings));
+    return settings;
   }
+}
+
+/** Keeps the identity of combined settings, by which the router notices changes. */
+const combined = new WeakMap<ServiceSettings, WeakMap<ServiceSettings, ServiceSettings>>();
+
+/** The parent's settings apply where the backend keeps the default. The lower limit holds. */
+function combine(own: ServiceSettings, parent: ServiceSettings): ServiceSettings {
+  const concurrentMax = Math.min(own.admission.concurrentMax, parent.admission.concurrentMax);
+  const admission = overlay(own.admission, parent.admission, SERVICE_DEFAULTS.admission);
+  return {
+    ...overlay(own, parent, SERVICE_DEFAULTS),
+    source: `${own.source}, ${parent.source}`,
+    admission: { ...admission, concurrentMax },
+  };
+}
+
+function overlay<Settings extends object>(
+  own: Settings,
+  below: Settings,
+  defaults: Settings,
+): Settings {
+  const changed = Object.entries(own).filter(([name, value]) => {
+    return value !== defaults[name as keyof Settings];
+  });
+  return { ...below, ...Object.fromEntries(changed) };
 }
 
 export function isServicePolicy({ group, kind }: PolicyDocument): boolean {

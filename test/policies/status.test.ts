@@ -67,7 +67,7 @@ describe("the status of a route", () => {
       { rules: [{ backendRefs: [{ group: "a.b", kind: "Bucket", name: "x" }] }] },
     ],
     ["NoMatchingParent ResolvedRefs", { parentRefs: [{ ...PARENT, port: 81 }] }],
-    ["NoMatchingParent ResolvedRefs", { parentRefs: [{ ...PARENT, name: "x" }] }],
+    ["ParentOnlyRouted ResolvedRefs", { parentRefs: [{ ...PARENT, name: "x" }] }],
     ["UnsupportedValue ResolvedRefs", { rules: [{ telepathy: true }] }],
   ])("says %s", (reasons, spec) => {
     expect(conditionsOf(route(spec))).toEqual([reasons]);

@@ -87,7 +87,14 @@ function compromised(protocols: ConstructorParameters<typeof Mesh>[1], response 
     };
     const stream = carrier.open({ onFrame, onRoom() {}, onLost() {} });
     const name = `${service}/at-a`;
-    const opening = { idHigh: 1, idLow: 1, deadlineLeftMs: undefined, port: 80, name };
+    const opening = {
+      extension: "",
+      idHigh: 1,
+      idLow: 1,
+      deadlineLeftMs: undefined,
+      port: 80,
+      name,
+    };
     stream.send(word, writeText(head, writeOpening(opening, stream.frame())), 0);
     return { stream, errors };
   };

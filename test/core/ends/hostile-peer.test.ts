@@ -137,6 +137,7 @@ function hostileLink() {
   const link = () =>
     mesh.requests.options.carrierTo("b" as NodeId, { onCarrier() {}, onNoCarrier() {} });
   const opening = {
+    extension: "",
     idHigh: 0,
     idLow: 0,
     deadlineLeftMs: undefined,

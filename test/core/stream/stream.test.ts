@@ -186,7 +186,14 @@ describe("a peer that violates the protocol", () => {
 });
 
 it("an opening identifies its instance, and is refused when truncated", () => {
-  const opening = { idHigh: 1, idLow: -2, deadlineLeftMs: 250, port: 80, name: "default/web/one" };
+  const opening = {
+    extension: "",
+    idHigh: 1,
+    idLow: -2,
+    deadlineLeftMs: 250,
+    port: 80,
+    name: "default/web/one",
+  };
   const end = writeOpening(opening, SCRATCH);
   expect(requestStart(SCRATCH, end)).toBe(end);
   expect(readOpening(SCRATCH, end)).toEqual(opening);

@@ -44,6 +44,7 @@ it("documents the hello, an opening, a reply, a reset and a credit", () => {
   expect(message(FRAME.hello, encodeHello(LINK_DEFAULTS))).toBe(example("hello"));
   const opening = writeOpening(
     {
+      extension: "",
       idHigh: 0x01234567,
       idLow: 0x89abcdef | 0,
       deadlineLeftMs: undefined,

@@ -35,7 +35,14 @@ const HEADS = [
 ];
 
 function openingOf(text: string): Uint8Array {
-  const opening = { idHigh: 1, idLow: 2, deadlineLeftMs: 5_000, port: 80, name: "default/web/one" };
+  const opening = {
+    extension: "",
+    idHigh: 1,
+    idLow: 2,
+    deadlineLeftMs: 5_000,
+    port: 80,
+    name: "default/web/one",
+  };
   return memory.slice(SCRATCH, writeText(text, writeOpening(opening, SCRATCH)));
 }
 

@@ -1,0 +1,62 @@
+/**
+ * What an opening says besides the instance, from link protocol 4 on. Most requests need none of it.
+ * The text has five fields, separated by spaces and empty where they do not apply:
+ *
+ *     parent | parent for access only | selecting service | pin | path before a route rewrote it
+ */
+import type { Addressed } from "../arrival.ts";
+import { internalize } from "../internalize.ts";
+import { memoize } from "../memoize.ts";
+import type { ServiceKey } from "../types.ts";
+
+export interface OpeningExtension {
+  /** The services through which the caller reached the instance, besides the instance's own. */
+  readonly addressed: readonly Addressed[];
+  /** Names the client connection that owns the connection to the instance; "" if that is shared. */
+  readonly pin: string;
+}
+
+export interface ExtensionFields {
+  /** The service whose route chose the backend. */
+  readonly parent: string;
+  /** Of the parent's policies, only those on access apply. */
+  readonly isAccessOnly: boolean;
+  /** The service whose selector chose the instance. */
+  readonly selecting: string;
+  readonly pin: string;
+  readonly path: string;
+}
+
+export const NO_EXTENSION: OpeningExtension = { addressed: [], pin: "" };
+
+/** A frame has no room for a second path of full length. */
+const PATH_CHARS_MAX = 8 * 1024;
+/** Stands for a longer path: no rule that names paths admits it. */
+const AMBIGUOUS_PATH = "/..";
+
+export function formatExtension({
+  parent,
+  isAccessOnly,
+  selecting,
+  pin,
+  path,
+}: ExtensionFields): string {
+  if (parent === "" && selecting === "" && pin === "") return "";
+  const parents = isAccessOnly ? ` ${parent}` : `${parent} `;
+  const query = path.indexOf("?");
+  const place = query < 0 ? path : path.slice(0, query);
+  return `${parents} ${selecting} ${pin} ${place.length > PATH_CHARS_MAX ? AMBIGUOUS_PATH : place}`;
+}
+
+/** Ignores fields that later versions may append. */
+export const parseExtension = memoize((text): OpeningExtension => {
+  const [parent = "", checked = "", selecting = "", pin = "", path = ""] = text.split(" ");
+  const addressed = [
+    { service: parent, isAccessOnly: false, path },
+    { service: checked, isAccessOnly: true, path },
+    { service: selecting, isAccessOnly: false, path: "" },
+  ]
+    .filter(({ service }) => service !== "")
+    .map((each) => ({ ...each, service: internalize(each.service) as ServiceKey }));
+  return { addressed, pin };
+});

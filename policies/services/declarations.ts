@@ -1,0 +1,88 @@
+/** The services that Service objects and routes make exist, with or without instances. */
+import { serviceKey } from "../../core/names.ts";
+import type { PolicyDocument } from "../../core/policy.ts";
+import { isRecord } from "../../core/trust/fields.ts";
+import type { ServiceKey, ServiceProtocol } from "../../core/types.ts";
+import type { ServiceDeclaration } from "../../core/view.ts";
+import { backendOf } from "../routes/backends.ts";
+import type { Route } from "../routes/route.ts";
+import type { ServiceSpec } from "../routes/specs.ts";
+
+const HTTP_PORT = 80;
+const PROTOCOLS: Readonly<Record<string, ServiceProtocol>> = {
+  GRPCRoute: "grpc",
+  HTTPRoute: "http",
+};
+
+export function isService({ group, kind }: Pick<PolicyDocument, "group" | "kind">): boolean {
+  return group === "" && kind === "Service";
+}
+
+export function declareServices(
+  services: Iterable<PolicyDocument>,
+  routes: Iterable<Route>,
+): readonly ServiceDeclaration[] {
+  const declared = new Map<ServiceKey, ServiceDeclaration>();
+  for (const document of services) {
+    const declaration = readService(document);
+    declared.set(declaration.key, declaration);
+  }
+  for (const route of routes) {
+    const protocol = PROTOCOLS[route.document.kind] ?? "tcp";
+    for (const { service: key, port } of route.parents()) {
+      const known = declared.get(key) ?? blank(key);
+      // Requests are routed one by one as soon as any route can do that.
+      const isFirst = known.routedPorts.length + known.impliedPorts.length === 0;
+      declared.set(key, {
+        ...known,
+        protocol: isFirst || protocol !== "tcp" ? protocol : known.protocol,
+        routedPorts: union(known.routedPorts, port === undefined ? [] : [port]),
+        impliedPorts: union(known.impliedPorts, port === undefined ? impliedBy(route) : []),
+      });
+    }
+  }
+  return [...declared.values()];
+}
+
+/** The services to which the route sends requests, without its mirrors. */
+export function backendsOf({ rules, document }: Route) {
+  const refs = rules.flatMap(({ backendRefs = [] }) => backendRefs);
+  return refs.flatMap((ref) => backendOf(ref, document.namespace) ?? []);
+}
+
+/** Callers usually dial the port that the backends have. */
+function impliedBy(route: Route): readonly number[] {
+  const ports = backendsOf(route).map(({ port }) => port);
+  return route.document.kind === "HTTPRoute" ? [HTTP_PORT, ...ports] : ports;
+}
+
+function blank(key: ServiceKey): ServiceDeclaration {
+  return {
+    key,
+    protocol: "http",
+    selector: undefined,
+    ports: [],
+    routedPorts: [],
+    impliedPorts: [],
+  };
+}
+
+function readService({ namespace, name, object }: PolicyDocument): ServiceDeclaration {
+  const { ports, selector } = (object["spec"] ?? {}) as ServiceSpec;
+  // As in Kubernetes, an empty selector selects nothing.
+  const labels = isRecord(selector) ? Object.entries(selector) : [];
+  return {
+    ...blank(serviceKey(namespace, name)),
+    selector:
+      labels.length === 0
+        ? undefined
+        : Object.fromEntries(labels.map(([label, value]) => [label, String(value)])),
+    ports: (ports ?? []).map(({ port, targetPort = port }) => {
+      return { port, targetPort: typeof targetPort === "number" ? targetPort : undefined };
+    }),
+  };
+}
+
+function union(one: readonly number[], other: readonly number[]): readonly number[] {
+  return [...new Set([...one, ...other])];
+}

@@ -1,0 +1,119 @@
+/** What works, but probably not as the author of a Service or a route means it to. */
+import { serviceKey } from "../../core/names.ts";
+import type { PolicyDocument } from "../../core/policy.ts";
+import type { ServiceKey } from "../../core/types.ts";
+import type { ServiceView } from "../../core/view.ts";
+import { isAccessPolicy } from "../access/access-table.ts";
+import type { Condition } from "../documents/condition.ts";
+import { targetsOf } from "../documents/targets.ts";
+import { isRateLimit } from "../limits/rate-limits.ts";
+import { isRoute, Route } from "../routes/route.ts";
+import { backendsOf, declareServices, isService } from "./declarations.ts";
+
+type FindService = (service: ServiceKey) => ServiceView | undefined;
+
+export function serviceWarnings(
+  document: PolicyDocument,
+  documents: readonly PolicyDocument[],
+  find: FindService,
+): readonly Condition[] {
+  if (isService(document)) return selectorWarnings(document, find);
+  if (!isRoute(document)) return [];
+  const route = new Route(document);
+  const backends = new Set(backendsOf(route).map(({ service }) => service));
+  const parents = new Set(route.parents().map(({ service }) => service));
+  return [...parents].flatMap((parent) =>
+    [...backends].flatMap((backend) => bypassWarning(parent, backend, documents, find) ?? []),
+  );
+}
+
+/** Where a policy protects a route's parent, but not its backends. */
+export function bypassWarnings(
+  policy: PolicyDocument,
+  documents: readonly PolicyDocument[],
+  routing: { backendsOf(service: ServiceKey): readonly ServiceKey[] },
+  find: FindService,
+): readonly Condition[] {
+  if (!isProtection(policy)) return [];
+  return targetsOf(policy).flatMap((parent) =>
+    routing
+      .backendsOf(parent)
+      .flatMap((backend) => bypassWarning(parent, backend, documents, find) ?? []),
+  );
+}
+
+function selectorWarnings(document: PolicyDocument, find: FindService): readonly Condition[] {
+  const [declaration] = declareServices([document], []);
+  const instances = find(serviceKey(document.namespace, document.name))?.instances ?? [];
+  if (instances.length === 0) {
+    if (declaration?.selector === undefined) return [];
+    const labels = Object.entries(declaration.selector).map((label) => label.join("="));
+    const message =
+      `the selector ${labels.join(",")} matches no instance; "app" is an instance's service, ` +
+      `"version" its version, and other keys are its tags`;
+    return [{ type: "ResolvedRefs", status: "False", reason: "NoInstanceSelected", message }];
+  }
+  return (declaration?.ports ?? [])
+    .filter(({ port }) => !instances.some(({ ports }) => ports.includes(port)))
+    .map(({ port }) => {
+      const message = `no instance serves port ${port}; set its targetPort to a registered port`;
+      return { type: "ResolvedRefs", status: "False", reason: "PortNotFound", message };
+    });
+}
+
+function bypassWarning(
+  parent: ServiceKey,
+  backend: ServiceKey,
+  documents: readonly PolicyDocument[],
+  find: FindService,
+): Condition | undefined {
+  const { instances = [] } = find(backend) ?? {};
+  // Instances keep the policies of the service under which they are registered.
+  const areParents = instances.every(({ registered }) => registered?.service === parent);
+  if (backend === parent || (instances.length > 0 && areParents)) return undefined;
+  const ofBackend = protectionOf(backend, documents);
+  const missing = protectionOf(parent, documents).filter((policy) => {
+    return !ofBackend.some((other) => other === policy || isAtLeast(other, policy));
+  });
+  if (missing.length === 0) return undefined;
+  const names = missing.map(({ kind, namespace, name }) => `${kind} ${namespace}/${name}`);
+  const message =
+    `${backend} can be called directly, without ${names.join(" and ")} of ${parent}; add it to ` +
+    "their targetRefs, or protect it in the same way";
+  return { type: "Protected", status: "False", reason: "BackendLessProtected", message };
+}
+
+const protecting = new WeakMap<readonly PolicyDocument[], readonly PolicyDocument[]>();
+
+/** The enforced access policies and limits of a service. */
+function protectionOf(
+  service: ServiceKey,
+  documents: readonly PolicyDocument[],
+): readonly PolicyDocument[] {
+  // The status of every route asks, with the same documents.
+  const all = protecting.get(documents) ?? documents.filter(isProtection);
+  protecting.set(documents, all);
+  return all.filter((policy) => {
+    if (!service.startsWith(`${policy.namespace}/`)) return false;
+    const targets = targetsOf(policy);
+    return targets.length === 0 || targets.includes(service);
+  });
+}
+
+function isProtection(document: PolicyDocument): boolean {
+  return (isAccessPolicy(document) || isRateLimit(document)) && specOf(document)["dryRun"] !== true;
+}
+
+/** Only a policy with the same rules is known to be as strict. */
+function isAtLeast(one: PolicyDocument, other: PolicyDocument): boolean {
+  if (one.kind !== other.kind) return false;
+  const [rules, wanted] = [one, other].map((each) => {
+    const { targetRefs: _, ...rest } = specOf(each);
+    return JSON.stringify(rest);
+  });
+  return rules === wanted;
+}
+
+function specOf({ object }: PolicyDocument): Readonly<Record<string, unknown>> {
+  return (object["spec"] ?? {}) as Readonly<Record<string, unknown>>;
+}

@@ -1,0 +1,36 @@
+import { describe, expect, it } from "vitest";
+import { serviceWarnings } from "../../../policies/services/warnings.ts";
+import { route, to } from "../routes/fixture.ts";
+
+function policy(kind: string, targets: readonly string[] | undefined, spec: object) {
+  const targetRefs = targets?.map((name) => ({ name }));
+  const object = { apiVersion: "grapevine.dev/v1", kind, spec: { targetRefs, ...spec } };
+  return { ...route([]), group: "grapevine.dev", kind, name: `of-${targets}`, object };
+}
+
+const WEB = { allow: [{ from: ["shop/web"] }] };
+const ofParent = policy("AccessPolicy", ["orders"], WEB);
+
+describe("a route whose backend can be called directly", () => {
+  it.each([
+    ["nothing protects the parent", [], 0],
+    ["only the parent has an AccessPolicy", [ofParent], 1],
+    [
+      "only the parent has a limit",
+      [policy("RateLimit", ["orders"], { limit: { requests: 1 } })],
+      1,
+    ],
+    [
+      "the backend admits more",
+      [ofParent, policy("AccessPolicy", ["v2"], { allow: [{ from: ["*"] }] })],
+      1,
+    ],
+    ["the backend has the same rules", [ofParent, policy("AccessPolicy", ["v2"], WEB)], 0],
+    ["one policy targets both", [policy("AccessPolicy", ["orders", "v2"], WEB)], 0],
+    ["the policy covers the namespace", [policy("AccessPolicy", undefined, WEB)], 0],
+    ["the policy is a dry run", [policy("AccessPolicy", ["orders"], { dryRun: true })], 0],
+  ])("is judged where %s", (_case, policies, count) => {
+    const warnings = serviceWarnings(route([to("v2")]), policies, () => undefined);
+    expect(warnings.map(({ reason }) => reason)).toEqual(Array(count).fill("BackendLessProtected"));
+  });
+});
