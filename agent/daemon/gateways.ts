@@ -2,6 +2,7 @@
  * The listeners of Gateways on this agent. They follow the policies: new listeners open, removed ones
  * finish their requests, and all others continue with the newest routes.
  */
+
 import { X509Certificate } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import type { PolicyDocument } from "../../core/policy.ts";
@@ -18,6 +19,7 @@ import {
   type ListenerEvent,
   type ReplaceableListener,
 } from "../../transport/http/listener.ts";
+import type { WildcardPorts } from "../../transport/http/wildcard-ports.ts";
 import { openTlsSecret, type TlsSecret } from "../policies/secrets.ts";
 import type { AgentParts } from "./parts.ts";
 import type { ServiceFront } from "./service-listener.ts";
@@ -25,7 +27,12 @@ import type { ServiceFront } from "./service-listener.ts";
 type Seams = Pick<AgentParts, "config" | "trust" | "log"> & {
   readonly policies: AgentParts["node"]["policies"];
   readonly front: Omit<ServiceFront, "report">;
+  readonly guests: WildcardPorts;
+  /** Resolves once names have left these ports to listeners on all addresses. */
+  readonly claimPorts: (ports: ReadonlySet<number>) => Promise<void>;
 };
+
+const WILDCARDS = ["0.0.0.0", "::"];
 
 interface OpenPort {
   port: GatewayPort;
@@ -39,6 +46,7 @@ export class Gateways {
   /** Updates run one after the other. */
   #updates: Promise<void> = Promise.resolve();
   #isClosed = false;
+  #claimed: ReadonlySet<number> = new Set();
   readonly #unusable = new Set<string>();
   /** Decrypting one takes almost as long as a handshake. */
   readonly #secrets = new WeakMap<PolicyDocument, TlsSecret | undefined>();
@@ -92,11 +100,26 @@ export class Gateways {
       await open.listener?.stopListening();
       void open.listener?.drain();
     }
+    await this.#claim([...wanted.values()]);
     for (const [key, port] of wanted) {
       const known = this.#open.get(key);
       if (known !== undefined && canContinue(known.port, port)) known.port = port;
       else await this.#listen(key, port, known?.listener);
     }
+    // Names take back what another program has kept a Gateway from using.
+    await this.#claim([...this.#open.values()].map(({ port }) => port));
+  }
+
+  async #claim(ports: readonly GatewayPort[]): Promise<void> {
+    const everywhere = ports.filter((port) => WILDCARDS.includes(this.#hostOf(port)));
+    const claimed = new Set(everywhere.map(({ port }) => port));
+    if (isDeepStrictEqual(claimed, this.#claimed)) return;
+    this.#claimed = claimed;
+    await this.#seams.claimPorts(claimed);
+  }
+
+  #hostOf({ address }: GatewayPort): string {
+    return address === "" ? this.#seams.config.bind.host : address;
   }
 
   /** Of the Gateways that this agent may serve. */
@@ -118,10 +141,10 @@ export class Gateways {
     port: GatewayPort,
     predecessor: ReplaceableListener | undefined,
   ): Promise<void> {
-    const { config, front, log } = this.#seams;
+    const { front, log, guests } = this.#seams;
     const logger = log.component("gateway");
     const open: OpenPort = { port, listener: undefined };
-    const host = port.address === "" ? config.bind.host : port.address;
+    const host = this.#hostOf(port);
     const service = port.gateway as ServiceKey;
     const modeOf = (entry: () => GatewayEntry) => {
       return { kind: "gateway", service, port: port.port, entry } as const;
@@ -131,7 +154,7 @@ export class Gateways {
     const tcpMode = modeOf(() => ({ table: open.port.streams, scheme }));
     const name = `gateway:${host}:${port.port}`;
     const report = (event: ListenerEvent) => logger.debug(event);
-    const common = { ...front, host, port: port.port, name, report, predecessor };
+    const common = { ...front, host, port: port.port, name, report, predecessor, guests };
     try {
       open.listener = await {
         HTTP: () => createHttpListener({ ...common, mode }),

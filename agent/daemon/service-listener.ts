@@ -2,6 +2,7 @@
  * Opens a port that leads to one service. For HTTP services, each request is routed on its own;
  * other protocols are tunnelled.
  */
+
 import type { Socket } from "node:net";
 import type { MeshTarget } from "../../core/names.ts";
 import type { Requests } from "../../core/router/requests.ts";
@@ -14,6 +15,7 @@ import {
   type Listener,
   type ListenerEvent,
 } from "../../transport/http/listener.ts";
+import type { WildcardPorts } from "../../transport/http/wildcard-ports.ts";
 import { forwardPort } from "../api/node.ts";
 
 /** Options shared by all such listeners of an agent. */
@@ -27,6 +29,8 @@ export interface ServiceFront {
   readonly view: () => MeshView;
   /** Whether other threads listen at the same addresses. */
   readonly isShared?: boolean;
+  /** Set if a Gateway of this agent has the port on all addresses. */
+  readonly guestOf?: WildcardPorts;
 }
 
 export interface ServicePort extends MeshTarget {

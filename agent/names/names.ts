@@ -37,6 +37,8 @@ import { VirtualPorts } from "./virtual-ports.ts";
 
 export interface NamesOptions {
   readonly openListener: OpenServiceListener;
+  /** For ports that a Gateway has on all addresses. */
+  readonly openGuest: OpenServiceListener;
   /** Resolves once this agent knows the mesh; queries wait for it. */
   readonly opened: Promise<void>;
   /** Undefined: off. */
@@ -126,6 +128,12 @@ export class Names {
     this.#virtual?.survey.forgetTaken();
     await this.#virtual?.ports.refresh();
     await this.#store();
+  }
+
+  /** Resolves once names no longer bind these ports, and bind again those that are missing. */
+  async yieldPorts(ports: ReadonlySet<number>): Promise<void> {
+    this.#virtual?.survey.setGatewayPorts(ports);
+    if (this.#isOpen) await this.#virtual?.ports.refresh();
   }
 
   virtualAddress(service: ServiceKey): string | undefined {

@@ -12,6 +12,8 @@ export type PortState =
   | "free"
   /** Another program listens on this port on all addresses. */
   | "taken"
+  /** A Gateway of this agent listens on all addresses, and passes on the connections to names. */
+  | "gateway"
   /** Below 1024, and the agent lacks the privilege. */
   | "forbidden";
 
@@ -36,6 +38,12 @@ export class PortSurvey {
     return [...this.#states].flatMap(([port, state]) => (state === "taken" ? [port] : []));
   }
 
+  /** Replaces the ports that Gateways have. Those that they give up are tested again. */
+  setGatewayPorts(ports: ReadonlySet<number>): void {
+    for (const [port, state] of this.#states) if (state === "gateway") this.#states.delete(port);
+    for (const port of ports) this.#states.set(port, "gateway");
+  }
+
   /** Releases the ports of instances that are starting on this host. */
   release(view: MeshView): void {
     for (const port of instancePorts(view, "failing")) {
@@ -49,7 +57,9 @@ export class PortSurvey {
     const running = instancePorts(view, "passing");
     for (const port of offeredPorts(view)) {
       if (starting.has(port) && !this.#shared.has(port)) continue;
-      const state = this.#states.get(port) ?? (await tryPort(this.#spareAddress, port));
+      const tested = this.#states.get(port) ?? (await tryPort(this.#spareAddress, port));
+      // A Gateway may have claimed the port during the test.
+      const state = this.#states.get(port) ?? tested;
       this.#states.set(port, state);
       if (state === "free" && running.has(port)) this.#shared.add(port);
     }
@@ -57,7 +67,9 @@ export class PortSurvey {
 
   /** Makes the next test retry ports that were not free. */
   forgetTaken(): void {
-    for (const [port, state] of this.#states) if (state !== "free") this.#states.delete(port);
+    for (const [port, state] of this.#states) {
+      if (state === "taken" || state === "forbidden") this.#states.delete(port);
+    }
   }
 }
 

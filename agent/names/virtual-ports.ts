@@ -19,6 +19,8 @@ const RETRY_MS = 1_000;
 
 export interface VirtualPortsOptions {
   readonly openListener: OpenServiceListener;
+  /** For ports that a Gateway has on all addresses. */
+  readonly openGuest: OpenServiceListener;
   readonly view: () => MeshView;
   readonly addressOf: (name: string) => string | undefined;
   readonly survey: PortSurvey;
@@ -30,6 +32,7 @@ interface Wanted {
   readonly host: string;
   readonly port: number;
   readonly protocol: ServiceProtocol;
+  readonly isGuest: boolean;
 }
 
 interface Open {
@@ -169,13 +172,18 @@ export class VirtualPorts {
       };
       for (const { ports, protocol } of [declared ?? [], instances].flat()) {
         for (const port of ports) {
-          if (survey.state(port) !== "free") continue;
-          wanted.set(formatHostPort(host, port), { name, target, host, port, protocol });
+          const isGuest = survey.state(port) === "gateway";
+          if (!isGuest && survey.state(port) !== "free") continue;
+          wanted.set(formatHostPort(host, port), { name, target, host, port, protocol, isGuest });
         }
       }
       if (instances.length > 0) continue;
       for (const [address, open] of this.#listeners) {
-        if (open.wanted.name === name && !wanted.has(address)) wanted.set(address, open.wanted);
+        if (open.wanted.name !== name || wanted.has(address)) continue;
+        wanted.set(address, {
+          ...open.wanted,
+          isGuest: survey.state(open.wanted.port) === "gateway",
+        });
       }
     }
     return wanted;
@@ -198,7 +206,8 @@ export class VirtualPorts {
     const stopped: Promise<void>[] = [];
     for (const [address, { wanted: former, listener }] of this.#listeners) {
       const next = wanted.get(address);
-      if (next?.name === former.name && next.protocol === former.protocol) continue;
+      const isSame = next?.name === former.name && next.protocol === former.protocol;
+      if (isSame && next.isGuest === former.isGuest) continue;
       this.#listeners.delete(address);
       this.#ending.add(listener);
       stopped.push(listener.stopListening());
@@ -208,9 +217,10 @@ export class VirtualPorts {
   }
 
   async #listen(address: string, wanted: Wanted): Promise<void> {
-    const { name, target, host, port, protocol } = wanted;
+    const { name, target, host, port, protocol, isGuest } = wanted;
+    const open = isGuest ? this.#options.openGuest : this.#options.openListener;
     try {
-      const listener = await this.#options.openListener({ host, port }, `name:${name}`, {
+      const listener = await open({ host, port }, `name:${name}`, {
         service: target.service,
         instance: target.instance,
         port,

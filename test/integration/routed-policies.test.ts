@@ -1,7 +1,10 @@
 /** What routes, selectors and shared connections must not switch off, on two real agents. */
+
 import { Resolver } from "node:dns/promises";
+import { writeFileSync } from "node:fs";
 import * as http from "node:http";
 import type { Socket } from "node:net";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type AgentProcess, eventually, Fleet, freePort, get, request } from "./fleet.ts";
 
@@ -12,7 +15,9 @@ let front: AgentProcess;
 let back: AgentProcess;
 
 beforeAll(async () => {
-  front = await fleet.agent("front", { args: ["--dns", "127.0.0.1:0", "--vip", "127.93.0.0/16"] });
+  front = await fleet.agent("front", {
+    args: ["--dns", "127.0.0.1:0", "--vip", "127.93.0.0/16", "--label", "gateway=true"],
+  });
   back = await fleet.agent("back", { join: front.bind, args: ["--data-threads", "1"] });
 });
 
@@ -138,6 +143,37 @@ describe("a service", () => {
     const [host] = await resolver.resolve4("blue.mesh");
     const answer = await request({ host, port: servicePort, headers: { host: "blue.mesh" } });
     expect(answer.text).toBe("green");
+  });
+
+  it("keeps its name while a Gateway has the same port on all addresses", async () => {
+    const port = await freePort();
+    const local = await fleet.server((_, response) => response.end("by name"));
+    const ports = [{ port: local, servicePort: port }];
+    await fleet.api(front, "PUT", "/v1/services/default/shared/a", { ports });
+    const resolver = new Resolver();
+    resolver.setServers([front.dns]);
+    const ask = (host?: string) =>
+      request({ host, port, agent: false, headers: { host: "shared.mesh" } }).then(
+        ({ status, text }) => (status === 200 ? text : status),
+        () => "refused",
+      );
+    const both = async () =>
+      `${await ask((await resolver.resolve4("shared.mesh"))[0])} ${await ask("127.0.0.1")}`;
+    await until("the name", async () => (await both().catch(() => "")) === "by name refused");
+    const listeners = [{ name: "http", port, protocol: "HTTP" }];
+    const gateway = {
+      apiVersion: "gateway.networking.k8s.io/v1",
+      kind: "Gateway",
+      metadata: { name: "edge" },
+      spec: { gatewayClassName: "grapevine", addresses: [{ value: "0.0.0.0" }], listeners },
+    };
+    await apply(gateway);
+    await until("both", async () => (await both()) === "by name 404");
+    expect((await fleet.command(front, ["status"])).stdout).not.toContain("reserved for a program");
+    const file = join(fleet.directory, "gateway.json");
+    writeFileSync(file, JSON.stringify(gateway));
+    await fleet.command(front, ["policy", "delete", "-f", file]);
+    await until("the name alone", async () => (await both()) === "by name refused");
   });
 
   it("takes the instances that its selector matches, with the policies of both", async () => {

@@ -30,6 +30,7 @@ import { clientName } from "./connection-context.ts";
 import { acceptLast } from "./last-connections.ts";
 import { type CertificateFor, type ClientCertificates, secureServer } from "./secure-server.ts";
 import { readServerName } from "./server-name.ts";
+import type { WildcardPorts } from "./wildcard-ports.ts";
 
 export type { ListenerMode } from "../../core/http/destination.ts";
 
@@ -62,6 +63,10 @@ interface CommonOptions {
   readonly isShared?: boolean;
   /** Has listened at this address until now. Its port stays open, and it only has to drain. */
   readonly predecessor?: ReplaceableListener | undefined;
+  /** Take the connections to their addresses from this listener, which is on all addresses. */
+  readonly guests?: WildcardPorts | undefined;
+  /** Binds nothing, and is one of these guests. */
+  readonly guestOf?: WildcardPorts | undefined;
   readonly requests: Requests;
   /** For records: "proxy", "forward:127.0.0.1:9000". */
   readonly name: string;
@@ -219,6 +224,8 @@ class ListenerServer implements ReplaceableListener {
   #isStopping = false;
   #isReleased = false;
   #stopped: Promise<void> | undefined;
+  /** Set for a guest. */
+  #leave: (() => void) | undefined;
   #onEmpty: (() => void)[] = [];
   address = "";
   port = 0;
@@ -250,6 +257,12 @@ class ListenerServer implements ReplaceableListener {
 
   async listen(host: string, port: number): Promise<ReplaceableListener> {
     const { descriptor, isShared: reusePort = false, predecessor } = this.#options;
+    this.#leave = this.#options.guestOf?.add(host, port, (socket) => this.#accept(socket));
+    if (this.#leave !== undefined) {
+      this.port = port;
+      this.address = `${host}:${port}`;
+      return this;
+    }
     const released = predecessor?.release();
     await new Promise<void>((resolve, reject) => {
       this.#server.once("error", (error) => reject(listenFailure(host, port, error)));
@@ -301,6 +314,7 @@ class ListenerServer implements ReplaceableListener {
 
   async close(): Promise<void> {
     this.#isDraining = true;
+    this.#leave?.();
     if (!this.#isReleased) this.#server.close();
     for (const socket of this.#held) socket.destroy();
     for (const connection of [...this.#open]) connection.destroy();
@@ -348,13 +362,15 @@ class ListenerServer implements ReplaceableListener {
   async #stopListening(): Promise<void> {
     // Clients that were served now would connect again for their next request.
     this.#isStopping = true;
-    await acceptLast(this.#server, this.#isRetiring);
+    if (this.#leave === undefined) await acceptLast(this.#server, this.#isRetiring);
+    else this.#leave();
     this.#isStopping = false;
     this.#serveHeld();
   }
 
   #accept(socket: net.Socket): void {
-    const { name, isOwn } = this.#options;
+    const { name, isOwn, guests } = this.#options;
+    if (guests?.handOver(socket) === true) return;
     if (isLastResort(socket)) {
       socket.destroy();
       return;

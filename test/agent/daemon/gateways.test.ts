@@ -31,6 +31,7 @@ beforeEach(async () => {
   const parts = {
     config: { labels: { gateway: "true" }, bind: { host: "127.0.0.1" } },
     trust: { identity },
+    claimPorts: async () => {},
     log: new Log({ level: "info", sink, readable: false }),
     policies: { enforced: () => documents, documents: () => documents },
     front: {

@@ -35,6 +35,7 @@ afterEach(async () => {
 
 async function start(options: Partial<NamesOptions> = {}): Promise<void> {
   names = new Names({
+    openGuest: () => Promise.reject(new Error("no Gateway runs here")),
     dns: { host: "127.0.0.1", port: 0, movable: false },
     forward: [],
     block: parseAddressBlock(BLOCK),
