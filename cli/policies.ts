@@ -1,31 +1,15 @@
-/** What the `policy` commands have in common: reading files, signing, and showing what changed. */
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+/** What the `policy` commands have in common: signing, and showing what changed. */
+import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
-import { buffer } from "node:stream/consumers";
-import { isDeepStrictEqual } from "node:util";
 import type { PolicyChange } from "../agent/policies/administration.ts";
 import type { SecretReader } from "../agent/policies/changes.ts";
-import type { PolicyFile } from "../agent/policies/policy-file.ts";
-import { withReadKeys } from "../agent/policies/read-keys.ts";
-import { GrapevineError } from "../core/errors.ts";
-import { decodeFileText } from "../core/file-text.ts";
 import type { PolicyKey, PolicyObject } from "../core/policy.ts";
 import type { WallMillis } from "../core/types.ts";
-import { type Call, type Flag, usageError } from "./command.ts";
+import type { Call, Flag } from "./command.ts";
 import { print } from "./output.ts";
 
 const PATH = "/v1/policies";
-const POLICY_FILE = /\.(?:ya?ml|json)$/;
-
-export const FILE_FLAG: Flag = {
-  name: "file",
-  short: "f",
-  kind: "many",
-  placeholder: "FILE|DIR|-",
-  summary: "YAML or JSON file, directory of such files, or - for standard input",
-  complete: "file",
-};
 
 export const POLICY_FLAGS: readonly Flag[] = [
   {
@@ -46,75 +30,6 @@ export const POLICY_FLAGS: readonly Flag[] = [
 
 /** The same mistake often concerns all objects of a file. */
 const WARNINGS_MAX = 20;
-
-/** All objects of the files. Throws `policy_invalid` with every mistake, each on its own line. */
-export async function readPolicyFiles(
-  call: Call,
-  isDeletion = false,
-): Promise<readonly PolicyObject[]> {
-  const { readPolicyText } = await import("../agent/policies/policy-file.ts");
-  const paths = call.values.many("file").flatMap((path) => filesAt(call, path));
-  if (paths.length === 0) throw usageError("--file FILE is missing");
-  const files: PolicyFile[] = [];
-  for (const path of paths) {
-    const name = path === "-" ? "standard input" : path;
-    const file = readPolicyText(await readText(call, path), name, isDeletion);
-    if (file.objects.length + file.problems.length === 0) warn(call, `${name} has no objects`);
-    files.push(file);
-  }
-  const problems = files.flatMap((file) => file.problems);
-  if (!isDeletion) problems.push(...duplicatesIn(files, call.values.one("namespace")));
-  if (problems.length > 0) throw new GrapevineError("policy_invalid", problems.join("\n"));
-  return files.flatMap(({ objects, places }) =>
-    objects.map((input, at) => {
-      const { object, warning } = withReadKeys(input);
-      if (warning !== undefined && !isDeletion) warn(call, `${places[at]}: ${warning}`);
-      return object;
-    }),
-  );
-}
-
-function warn({ terminal }: Call, message: string): void {
-  terminal.err(`grapevine: warning: ${message}\n`);
-}
-
-/** Different objects of one name; only one of them could be in force. */
-function duplicatesIn(files: readonly PolicyFile[], fallback = "default"): readonly string[] {
-  const seen = new Map<string, { readonly object: PolicyObject; readonly place: unknown }>();
-  return files.flatMap(({ objects, places }) =>
-    objects.flatMap((object, at) => {
-      const { namespace = fallback, name } = object["metadata"] as Record<string, string>;
-      const title = `${object["kind"]} ${namespace}/${name}`;
-      const first = seen.get(title) ?? { object, place: places[at] };
-      seen.set(title, first);
-      if (isDeepStrictEqual(first.object, object)) return [];
-      return `${places[at]}: ${title} is defined differently at ${first.place}; rename or remove one`;
-    }),
-  );
-}
-
-function filesAt({ terminal }: Call, path: string): readonly string[] {
-  if (path === "-") return [path];
-  const full = resolve(terminal.folder, path);
-  if (!existsSync(full)) throw new GrapevineError("not_found", `${path}: file not found`);
-  if (!statSync(full).isDirectory()) return [path];
-  const names = readdirSync(full).filter((name) => POLICY_FILE.test(name));
-  if (names.length === 0) {
-    throw new GrapevineError("not_found", `${path} has no .yaml, .yml or .json files`);
-  }
-  return names.sort().map((name) => join(path, name));
-}
-
-async function readText({ terminal }: Call, path: string): Promise<string> {
-  try {
-    // Its descriptor may be non-blocking, and then cannot be read like a file.
-    if (path === "-") return decodeFileText(await buffer(process.stdin));
-    return decodeFileText(readFileSync(resolve(terminal.folder, path)));
-  } catch (cause) {
-    const { message } = cause as Error;
-    throw new GrapevineError("not_found", `${path} cannot be read: ${message}`, { cause });
-  }
-}
 
 /** Applies the objects, or deletes them. */
 export async function changePolicies(

@@ -28,6 +28,7 @@ import { gatewayOf } from "./gateways/listener-sets.ts";
 import { type Fault, listenersOf } from "./gateways/listeners.ts";
 import { secretStatus } from "./gateways/secret-status.ts";
 import { isRateLimit } from "./limits/rate-limits.ts";
+import { reviewOf } from "./review/review.ts";
 import { backendOf, type ResolveBackend } from "./routes/backends.ts";
 import { isRoute, parentService, Route } from "./routes/route.ts";
 import { faultOfRoute } from "./routes/route-fault.ts";
@@ -71,6 +72,11 @@ export function statusOf(
     const what = `${path.join(".")}: ${message}`;
     return { type: "Unambiguous", status: "False", reason: "AmbiguousField", message: what };
   });
+  for (const { path, message, severity } of reviewOf(document.object)) {
+    const [type, reason] =
+      severity === "error" ? ["Unambiguous", "AmbiguousField"] : ["Effective", "CheckField"];
+    added.push({ type, status: "False", reason, message: `${path.join(".")}: ${message}` });
+  }
   if (conditions.length + ((parents ?? ancestors)?.length ?? 0) === 0) {
     added.push(verdict(parents === undefined ? undefined : NO_PARENT));
   }

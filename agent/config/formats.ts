@@ -17,6 +17,7 @@ import {
   readNameserverOrOff,
   readPair,
   readPath,
+  readSeed,
   readThreadCount,
   readWord,
   WORD,
@@ -43,6 +44,7 @@ function format<Value>(
 
 export const LISTEN_ADDRESS = format("address", /^\S+:\d{1,5}$/, readHostPort);
 export const DIAL_ADDRESS = format("address", /^\S+:\d{1,5}$/, readDialAddress);
+export const SEED = format("address, by default with port 7946", /^\S+$/, readSeed);
 export const ADDRESS_OR_OFF = format(
   "address or `off`",
   /^(?:off|\S+:\d{1,5})$/,

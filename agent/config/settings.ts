@@ -16,6 +16,7 @@ import {
   KEY_VALUE,
   LISTEN_ADDRESS,
   NAMESERVER_OR_OFF,
+  SEED,
   SHORT_NAME,
   THREAD_COUNT,
   TIME_SPAN,
@@ -177,8 +178,8 @@ export const SETTINGS = {
     example: "127.77.0.0/16",
     fallback: "off",
   }),
-  join: setting("join", DIAL_ADDRESS, {
-    placeholder: "HOST:PORT",
+  join: setting("join", SEED, {
+    placeholder: "HOST[:PORT]",
     summary: "agent to join",
     details:
       "Name two or three; the others are found through them. Unreachable seeds are retried " +

@@ -34,6 +34,8 @@ export function readDuration(text: string): number {
   return Math.round(total);
 }
 
+const SEED_PORT = 7946;
+
 /** HOST:PORT or [IPv6]:PORT; port 0 lets the system choose. */
 export function readHostPort(text: string): HostPort {
   const address = parseHostPort(text);
@@ -52,6 +54,16 @@ export function readDialAddress(text: string): string {
   const { host, port } = readHostPort(text);
   if (port === 0) throw new InvalidValue(`expects a port from 1 to 65535 in "${text}"`);
   return formatHostPort(host, port);
+}
+
+/** Like readDialAddress; without a port, it is the one at which agents listen by default. */
+export function readSeed(text: string): string {
+  if (isIP(text) === 6) return formatHostPort(text, SEED_PORT);
+  const hasPort = /:[^\]]*$/.test(text);
+  // A number alone is more likely a port than a host.
+  const isHost =
+    !hasPort && !/^\d*$/.test(text) && parseHostPort(`${text}:${SEED_PORT}`) !== undefined;
+  return readDialAddress(isHost ? `${text}:${SEED_PORT}` : text);
 }
 
 /** HOST:PORT; "off" is undefined. */

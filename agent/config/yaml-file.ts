@@ -5,7 +5,16 @@
  */
 import { readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument } from "yaml";
+import {
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  LineCounter,
+  type Node,
+  parseDocument,
+  type YAMLMap,
+} from "yaml";
 import { decodeFileText } from "../../core/file-text.ts";
 import { closest } from "../registrations/closest.ts";
 import { kindOf } from "../registrations/fields.ts";
@@ -18,6 +27,8 @@ import { explainYamlErrors, problemOfEncoding } from "./yaml-errors.ts";
 /** Far more than any configuration; prevents a wrong path from filling memory. */
 const CONFIG_BYTES_MAX = 1024 * 1024;
 const SERVICES_KEY = "services";
+/** Keys that only hold anchors, as in Compose files. */
+const ANCHORS_PREFIX = "x-";
 const LIST = "a list of strings";
 
 export interface ConfigFile {
@@ -60,6 +71,8 @@ export interface Places {
   of(node: Node | null | undefined): string;
 }
 
+type Mapping = YAMLMap<Node, Node | null>;
+
 class YamlReader implements Places {
   readonly #source: string;
   readonly #path: string;
@@ -75,6 +88,7 @@ class YamlReader implements Places {
       lineCounter: this.#lines,
       prettyErrors: false,
       strict: true,
+      merge: true,
     });
   }
 
@@ -96,19 +110,46 @@ class YamlReader implements Places {
       return this.#result([]);
     }
     let services: readonly Registration[] = [];
-    for (const { key, value } of root.items) {
-      const name = isScalar(key) ? String(key.value) : "";
+    for (const [name, { key, value }] of this.#pairsOf(root)) {
       const node = this.#resolve(value);
       const known = SETTING_KEYS.find((candidate) => candidate === name);
       if (known !== undefined) {
         this.#setting(known, node);
       } else if (name === SERVICES_KEY) {
         services = readDeclared(node, this.#document, this, this.#problems);
-      } else {
+      } else if (!name.startsWith(ANCHORS_PREFIX)) {
         this.#unknown(name, key);
       }
     }
     return this.#result(services);
+  }
+
+  /** The pairs of a map, by name, with those that its merge keys add. `visited` ends cycles. */
+  #pairsOf(
+    map: Mapping,
+    visited = new Set<Mapping>(),
+  ): ReadonlyMap<string, Mapping["items"][number]> {
+    const pairs = new Map<string, Mapping["items"][number]>();
+    visited.add(map);
+    for (const pair of map.items) {
+      const name: unknown = isScalar(pair.key) ? pair.key.value : "";
+      if (typeof name !== "symbol") {
+        pairs.set(String(name), pair);
+        continue;
+      }
+      const merged = this.#resolve(pair.value);
+      for (const item of isSeq<Node>(merged) ? merged.items : [merged]) {
+        const source = this.#resolve(item);
+        if (!isMap<Node, Node | null>(source)) {
+          this.#problems.push(`${this.of(pair.key)}: << expects the alias of KEY: VALUE lines`);
+        } else if (!visited.has(source)) {
+          for (const [key, each] of this.#pairsOf(source, visited)) {
+            if (!pairs.has(key)) pairs.set(key, each);
+          }
+        }
+      }
+    }
+    return pairs;
   }
 
   #result(services: readonly Registration[]): ConfigFile {
@@ -168,7 +209,8 @@ class YamlReader implements Places {
     }
   }
 
-  #text(key: string, node: Node): string | undefined {
+  #text(key: string, given: Node): string | undefined {
+    const node = this.#resolve(given) ?? given;
     if (isScalar(node) && typeof node.value === "string") return node.value;
     this.#wrongType(key, "a string", node);
     return undefined;
@@ -189,8 +231,7 @@ class YamlReader implements Places {
       return;
     }
     this.#given.set(key, []);
-    for (const pair of node.items) {
-      const name = isScalar(pair.key) ? String(pair.key.value) : "";
+    for (const [name, pair] of this.#pairsOf(node)) {
       const value = pair.value === null ? "" : this.#text(`${key}.${name}`, pair.value);
       this.#put(key, pair.key, value === undefined ? undefined : `${name}=${value}`);
     }

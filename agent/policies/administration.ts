@@ -5,6 +5,7 @@
  */
 
 import { setImmediate, setTimeout } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import { GrapevineError } from "../../core/errors.ts";
 import type { PolicyDocument, PolicyKey, PolicyObject } from "../../core/policy.ts";
 import type { DecisionRecord } from "../../core/record.ts";
@@ -26,9 +27,8 @@ import {
   signPolicy,
 } from "../../membership/policies/statement.ts";
 import { hasEnded, withoutEnded } from "../../policies/documents/injected-faults.ts";
-import { faultsOf } from "../../policies/documents/kinds.ts";
+import { faultsOf, keyOfObject } from "../../policies/documents/kinds.ts";
 import { PolicyIndex } from "../../policies/documents/policy-index.ts";
-import { slipsOf } from "../../policies/documents/slips.ts";
 import { gatewayPorts } from "../../policies/gateways/gateway-routing.ts";
 import { CompiledRouting } from "../../policies/routes/routing.ts";
 import type { ServiceSpec } from "../../policies/routes/specs.ts";
@@ -45,7 +45,7 @@ import {
   wantedPolicies,
 } from "./changes.ts";
 import { describeFault, pathText } from "./faults.ts";
-import { withoutNulls } from "./policy-file.ts";
+import { checkObject } from "./policy-file.ts";
 import {
   previewRequest,
   replay,
@@ -53,6 +53,7 @@ import {
   type SupposedRequest,
   withGateways,
 } from "./preview.ts";
+import { withReadKeys } from "./read-keys.ts";
 import { isPlainSecret, readersOf, withoutSeals } from "./secrets.ts";
 
 /** A live agent whose certificate lets it serve Gateways. */
@@ -271,6 +272,8 @@ export class PolicyAdministration {
     if (draft.object !== null && isSecret(draft) && isPlainSecret(draft.object)) {
       throw new GrapevineError("policy_invalid", `${what} is not encrypted`);
     }
+    const mistake = draft.object === null ? undefined : mistakeInSigned(draft.object);
+    if (mistake !== undefined) throw new GrapevineError("policy_invalid", `${what}: ${mistake}`);
     const statement = readPolicy(acceptPolicy(bytes, wall(), certificate, signer));
     const refusal = typeof statement === "string" ? statement : replica.faultOf(statement);
     if (refusal !== undefined) throw new GrapevineError("forbidden", `${what}: ${refusal}`);
@@ -416,14 +419,31 @@ function problemsOf(status: Status = {}): readonly string[] {
 
 /** Throws `policy_invalid` with every mistake. */
 function readObjects(inputs: readonly unknown[], namespace: string): readonly WantedPolicy[] {
-  const objects = inputs.map(withoutNulls);
-  const problems = objects.flatMap((object, at) =>
-    [...slipsOf(inputs[at]), ...faultsOf(object)].map((fault) => {
-      return `${pathText(["objects", at, ...fault.path])}: ${describeFault(fault)}`;
-    }),
+  const checked = inputs.map((input) => checkObject(input));
+  const problems = checked.flatMap(({ mistakes }, at) =>
+    mistakes.map((fault) => `${pathText(["objects", at, ...fault.path])}: ${describeFault(fault)}`),
   );
   if (problems.length > 0) throw new GrapevineError("policy_invalid", problems.join("\n"));
-  return wantedPolicies(objects as PolicyObject[], namespace);
+  const objects = checked.map(({ object }) => object);
+  const seen = new Map<string, number>();
+  for (const [at, object] of objects.entries()) {
+    const key = keyOfObject(object, namespace);
+    const first = seen.get(keyOf(key)) ?? at;
+    seen.set(keyOf(key), first);
+    if (isDeepStrictEqual(objects[first], object)) continue;
+    const message = `objects[${at}]: ${titleOf(key)} is defined differently in objects[${first}]`;
+    throw new GrapevineError("policy_invalid", `${message}; rename or remove one`);
+  }
+  return wantedPolicies(objects, namespace);
+}
+
+/** A signed object cannot be corrected here, and an older command may have signed it unchecked. */
+function mistakeInSigned(object: PolicyObject): string | undefined {
+  if (object["kind"] === "Secret" || faultsOf(object).length > 0) return undefined;
+  const [fault] = checkObject(object).mistakes;
+  if (fault !== undefined) return `${pathText(fault.path)}: ${describeFault(fault)}`;
+  if (withReadKeys(object).warning === undefined) return undefined;
+  return "it has keys that Grapevine does not read; remove them, or sign it with a newer command";
 }
 
 const REMEDY =

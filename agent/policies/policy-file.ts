@@ -2,6 +2,7 @@
  * Reads files of Kubernetes objects, YAML or JSON. All errors are reported at once, each with file, line
  * and column.
  */
+
 import {
   isAlias,
   isMap,
@@ -13,11 +14,16 @@ import {
   parseAllDocuments,
 } from "yaml";
 import type { PolicyObject } from "../../core/policy.ts";
-import { faultsOf } from "../../policies/documents/kinds.ts";
-import type { Path } from "../../policies/documents/schema.ts";
+import { classifyForeign } from "../../policies/documents/foreign-kinds.ts";
+import { API_VERSIONS, faultsOf } from "../../policies/documents/kinds.ts";
+import type { Fault, Path } from "../../policies/documents/schema.ts";
 import { slipsOf } from "../../policies/documents/slips.ts";
+import { reviewOf } from "../../policies/review/review.ts";
 import { explainYamlErrors, problemOfEncoding } from "../config/yaml-errors.ts";
+import { closest } from "../registrations/closest.ts";
 import { describeFault, pathText } from "./faults.ts";
+import { splitJsonStream } from "./json-stream.ts";
+import { withReadKeys } from "./read-keys.ts";
 
 export interface PolicyFile {
   readonly objects: readonly PolicyObject[];
@@ -25,54 +31,130 @@ export interface PolicyFile {
   readonly places: readonly string[];
   /** "FILE:LINE:COLUMN: ..." */
   readonly problems: readonly string[];
+  /** In the same form, what is accepted but has no effect. */
+  readonly warnings: readonly string[];
+  /** The kind of each object that is no business of a mesh. */
+  readonly skipped: readonly string[];
 }
 
 type Document = ReturnType<typeof parseAllDocuments>[number];
 
-/** `name`: the file, for messages. Empty documents are skipped, and lists are taken apart. */
-export function readPolicyText(text: string, name: string, isDeletion = false): PolicyFile {
-  const problem = problemOfEncoding(text);
-  if (problem !== "") return { objects: [], places: [], problems: [`${name}: ${problem}`] };
-  const lines = new LineCounter();
-  const documents: readonly Document[] = parseAllDocuments(text, {
-    lineCounter: lines,
-    prettyErrors: false,
-    merge: true,
-  });
-  const problems: string[] = [];
-  const objects: PolicyObject[] = [];
-  const places: string[] = [];
-  const place = (offset: number) => {
-    const { line, col } = lines.linePos(offset);
-    return `${name}:${line}:${col}`;
-  };
-  for (const document of documents) {
-    for (const { message, offset } of explainYamlErrors(text, document.errors)) {
-      problems.push(`${place(offset)}: ${message}`);
-    }
-    if (document.errors.length > 0) continue;
-    for (const { value: input, path } of itemsOf(document.toJS() as unknown)) {
-      const value = withoutNulls(input);
-      const faults = [...(isDeletion ? [] : slipsOf(input)), ...faultsOf(value)];
-      for (const fault of faults) {
-        const node = nodeAt(document, [...path, ...fault.path], fault.isName === true);
-        const where = fault.path.length === 0 ? "" : `${pathText(fault.path)}: `;
-        problems.push(`${place(node?.range?.[0] ?? 0)}: ${where}${describeFault(fault)}`);
-      }
-      if (faults.length > 0) continue;
-      objects.push(value as PolicyObject);
-      places.push(place(nodeAt(document, path, false)?.range?.[0] ?? 0));
-    }
-  }
-  return { objects, places, problems };
+interface Item {
+  readonly value: unknown;
+  readonly path: Path;
 }
 
-function itemsOf(input: unknown): readonly { readonly value: unknown; readonly path: Path }[] {
-  if (input === null || input === undefined) return [];
-  if (Array.isArray(input)) return input.map((value: unknown, at) => ({ value, path: [at] }));
-  const value = input as { readonly kind?: unknown; readonly items?: unknown };
-  if (value.kind !== "List" || !Array.isArray(value.items)) return [{ value, path: [] }];
-  return value.items.map((item: unknown, at) => ({ value: item, path: ["items", at] }));
+/** `name`: the file, for messages. Empty documents are skipped, and lists are taken apart. */
+export function readPolicyText(text: string, name: string, isDeletion = false): PolicyFile {
+  const file = new PolicyFileReader(text, name, isDeletion);
+  const problem = problemOfEncoding(text);
+  if (problem !== "") file.problems.push(`${name}: ${problem}`);
+  else {
+    const starts = splitJsonStream(text) ?? [0];
+    for (const [at, start] of starts.entries()) file.read(text.slice(start, starts[at + 1]), start);
+  }
+  const { objects, places, problems, warnings, skipped } = file;
+  return { objects, places, problems, warnings, skipped };
+}
+
+class PolicyFileReader implements PolicyFile {
+  readonly objects: PolicyObject[] = [];
+  readonly places: string[] = [];
+  readonly problems: string[] = [];
+  readonly warnings: string[] = [];
+  readonly skipped: string[] = [];
+  readonly #lines = new LineCounter();
+  readonly #name: string;
+  readonly #isDeletion: boolean;
+  /** Of the part that is being read. */
+  #start = 0;
+
+  constructor(text: string, name: string, isDeletion: boolean) {
+    this.#name = name;
+    this.#isDeletion = isDeletion;
+    this.#lines.addNewLine(0);
+    for (const { index } of text.matchAll(/\n/g)) this.#lines.addNewLine(index + 1);
+  }
+
+  /** Reads the part of the text that begins at `start`. */
+  read(part: string, start: number): void {
+    this.#start = start;
+    const documents: readonly Document[] = parseAllDocuments(part, {
+      prettyErrors: false,
+      merge: true,
+    });
+    for (const document of documents) {
+      for (const { message, offset } of explainYamlErrors(part, document.errors)) {
+        this.problems.push(`${this.#placeAt(offset)}: ${message}`);
+      }
+      if (document.errors.length > 0) continue;
+      for (const item of this.#itemsIn(document)) this.#readItem(document, item);
+    }
+  }
+
+  #itemsIn(document: Document): readonly Item[] {
+    try {
+      return itemsOf({ value: document.toJS(), path: [] });
+    } catch (cause) {
+      // An alias without its anchor, a merge of something else than a map, or too many aliases.
+      this.problems.push(`${this.#placeAt(document.range?.[0] ?? 0)}: ${(cause as Error).message}`);
+      return [];
+    }
+  }
+
+  #readItem(document: Document, { value: input, path }: Item): void {
+    const placeOf = (inner: Path, isName = false) =>
+      this.#placeAt(nodeAt(document, [...path, ...inner], isName)?.range?.[0] ?? 0);
+    const describe = (fault: Fault) => {
+      const where = fault.path.length === 0 ? "" : `${pathText(fault.path)}: `;
+      return `${placeOf(fault.path, fault.isName)}: ${where}${describeFault(fault)}`;
+    };
+    const foreign = classifyForeign(input, (kind) => closest(kind, OWN_KINDS) !== undefined);
+    if (foreign !== undefined) {
+      if (foreign.action === "skip") this.skipped.push(foreign.kind);
+      else this.problems.push(`${placeOf(["kind"])}: ${foreign.message}`);
+      return;
+    }
+    const { object, mistakes, warnings } = checkObject(input, this.#isDeletion);
+    this.problems.push(...mistakes.map(describe));
+    if (mistakes.length > 0) return;
+    this.warnings.push(...warnings.map(describe));
+    this.objects.push(object);
+    this.places.push(placeOf([]));
+  }
+
+  #placeAt(offset: number): string {
+    const { line, col } = this.#lines.linePos(this.#start + offset);
+    return `${this.#name}:${line}:${col}`;
+  }
+}
+
+/** Kinds of the core group have namesakes everywhere. */
+const OWN_KINDS = Object.keys(API_VERSIONS).filter((kind) => API_VERSIONS[kind] !== "v1");
+
+/** An object that is only deleted needs no more than to be valid. */
+export function checkObject(input: unknown, isDeletion = false) {
+  const object = withoutNulls(input) as PolicyObject;
+  const faults = faultsOf(object);
+  const findings = isDeletion || faults.length > 0 ? [] : reviewOf(withReadKeys(object).object);
+  const errors = findings.filter(({ severity }) => severity === "error");
+  const mistakes: readonly Fault[] = [...(isDeletion ? [] : slipsOf(input)), ...faults, ...errors];
+  return { object, mistakes, warnings: findings.filter(({ severity }) => severity === "warning") };
+}
+
+/** Takes apart arrays and lists, such as the `List` of kubectl and the `HTTPRouteList` of an API server. */
+function itemsOf({ value, path }: Item): readonly Item[] {
+  if (value === null || value === undefined) return [];
+  const { kind, items } = value as { readonly kind?: unknown; readonly items?: unknown };
+  if (
+    typeof kind === "string" &&
+    kind.endsWith("List") &&
+    (Array.isArray(items) || items === null)
+  ) {
+    return itemsOf({ value: items, path: [...path, "items"] });
+  }
+  if (!Array.isArray(value)) return [{ value, path }];
+  return value.flatMap((item: unknown, at) => itemsOf({ value: item, path: [...path, at] }));
 }
 
 /** Kubernetes treats null fields as absent. */

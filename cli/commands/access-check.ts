@@ -2,7 +2,7 @@
 import type { PolicyObject } from "../../core/policy.ts";
 import { type Call, type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
-import { FILE_FLAG, readPolicyFiles } from "../policies.ts";
+import { FILE_FLAGS, readPolicyFiles } from "../policy-files.ts";
 import { readServiceName } from "../service-names.ts";
 
 const CALLER = /^(?:node:[a-z0-9-]{1,63}|[a-z0-9-]{1,63}\/[a-z0-9-]{1,63})$/;
@@ -39,7 +39,7 @@ export const command: Command = {
       required: true,
       complete: "services",
     },
-    FILE_FLAG,
+    ...FILE_FLAGS,
   ],
   examples: [
     "grapevine access check --from shop/web --to shop/orders GET /v1/orders",
@@ -53,7 +53,7 @@ export const command: Command = {
     }
     const { namespace, name } = readServiceName(values.one("to") ?? "");
     const service = `${namespace}/${name}`;
-    const files = values.has("file") ? await readPolicyFiles(call) : [];
+    const files = values.has("file") ? (await readPolicyFiles(call)).objects : [];
     const path = "/v1/policies?kind=AccessPolicy";
     const inForce = (await call.agent().get(path)) as readonly PolicyObject[];
     const { judgeSupposed } = await import("../../policies/access/supposed-call.ts");

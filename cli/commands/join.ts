@@ -1,5 +1,5 @@
 /** `grapevine join`: joins the agent to a mesh through one of its members. */
-import { readDialAddress } from "../../agent/config/values.ts";
+import { readSeed } from "../../agent/config/values.ts";
 import type { Command } from "../command.ts";
 import { print } from "../output.ts";
 import { reading } from "../registration-flags.ts";
@@ -16,7 +16,7 @@ export const command: Command = {
   examples: ["grapevine join 10.0.0.1:7946"],
   async run(call) {
     const [text = ""] = call.positionals;
-    const address = reading("HOST:PORT", () => readDialAddress(text));
+    const address = reading("HOST:PORT", () => readSeed(text));
     const joined = await call
       .agent()
       .request("POST", "/v1/join", { body: { address }, timeoutMs: JOIN_TIMEOUT_MS });

@@ -1,6 +1,8 @@
 /** `grapevine policy apply`: applies policies on all agents. */
+
 import type { Command } from "../command.ts";
-import { changePolicies, FILE_FLAG, POLICY_FLAGS, readPolicyFiles } from "../policies.ts";
+import { changePolicies, POLICY_FLAGS } from "../policies.ts";
+import { FILE_FLAGS, readPolicyFiles } from "../policy-files.ts";
 
 export const command: Command = {
   path: ["policy", "apply"],
@@ -9,7 +11,7 @@ export const command: Command = {
     "Accepts Gateway API objects. If one is invalid, none is applied. References to " +
     "services that do not exist yet are accepted, with a warning.",
   positionals: [],
-  flags: [FILE_FLAG, ...POLICY_FLAGS],
+  flags: [...FILE_FLAGS, ...POLICY_FLAGS],
   examples: ["grapevine policy apply -f routes.yaml", "grapevine policy apply -f policies/"],
-  run: async (call) => changePolicies(call, await readPolicyFiles(call), false),
+  run: async (call) => changePolicies(call, (await readPolicyFiles(call)).objects, false),
 };

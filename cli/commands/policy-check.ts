@@ -3,7 +3,7 @@ import type { ReplayedRequest } from "../../agent/policies/preview.ts";
 import type { PolicyObject } from "../../core/policy.ts";
 import type { Call, Command } from "../command.ts";
 import { print } from "../output.ts";
-import { FILE_FLAG, readPolicyFiles } from "../policies.ts";
+import { FILE_FLAGS, readPolicyFiles, warn } from "../policy-files.ts";
 import { formatTable } from "../text-table.ts";
 
 export const command: Command = {
@@ -14,7 +14,7 @@ export const command: Command = {
     "which of its recent requests would be routed differently or fail.",
   positionals: [],
   flags: [
-    FILE_FLAG,
+    ...FILE_FLAGS,
     { name: "replay", kind: "switch", summary: "compare with the agent's recent requests" },
   ],
   examples: [
@@ -22,10 +22,11 @@ export const command: Command = {
     "grapevine policy check -f routes.yaml --replay",
   ],
   async run(call) {
-    const objects = await readPolicyFiles(call);
+    const { objects, warnings } = await readPolicyFiles(call);
+    for (const warning of warnings) warn(call, warning);
     if (call.values.has("replay")) return await showReplay(call, objects);
     const count = objects.length === 1 ? "1 object" : `${objects.length} objects`;
-    return print(call, { objects: objects.length }, () => `${count}, no mistakes\n`);
+    return print(call, { objects: objects.length, warnings }, () => `${count}, no mistakes\n`);
   },
 };
 

@@ -1,6 +1,8 @@
 /** `grapevine policy delete`: deletes policies on all agents. */
+
 import { type Command, usageError } from "../command.ts";
-import { changePolicies, FILE_FLAG, POLICY_FLAGS, readPolicyFiles } from "../policies.ts";
+import { changePolicies, POLICY_FLAGS } from "../policies.ts";
+import { FILE_FLAGS, readPolicyFiles } from "../policy-files.ts";
 import { readKind } from "../policy-kinds.ts";
 
 export const command: Command = {
@@ -8,14 +10,15 @@ export const command: Command = {
   summary: "delete policies on all agents",
   details: "Objects that do not exist count as deleted.",
   positionals: [{ name: "KIND/NAME", required: false }],
-  flags: [FILE_FLAG, ...POLICY_FLAGS],
+  flags: [...FILE_FLAGS, ...POLICY_FLAGS],
   examples: [
     "grapevine policy delete httproute/orders --namespace shop",
     "grapevine policy delete -f routes.yaml",
   ],
   async run(call) {
     const [named] = call.positionals;
-    if (named === undefined) return changePolicies(call, await readPolicyFiles(call, true), true);
+    if (named === undefined)
+      return changePolicies(call, (await readPolicyFiles(call, true)).objects, true);
     if (call.values.has("file")) throw usageError("give either KIND/NAME or --file");
     const slash = named.indexOf("/");
     const name = named.slice(slash + 1);
