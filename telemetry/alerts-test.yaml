@@ -107,3 +107,18 @@ tests:
             exp_annotations:
               summary: 'default/search fails 14.29% of its requests'
               description: 'grapevine status names the instance and the remedy'
+  # By OTLP, an agent that stops after five minutes leaves no stale marker and has no series "up".
+  - interval: 1m
+    input_series:
+      - { series: 'target_info{job="grapevine",instance="a"}', values: '1x20' }
+      - { series: 'target_info{job="grapevine",instance="b"}', values: '1x5' }
+      - { series: 'grapevine_members{state="alive",instance="a"}', values: '2x5 1x14' }
+      - { series: 'grapevine_members{state="alive",instance="b"}', values: '2x5' }
+    alert_rule_test:
+      - { eval_time: 9m30s, alertname: GrapevineViewsDiffer }
+      - { eval_time: 11m, alertname: GrapevineAgentDown }
+      - eval_time: 13m
+        alertname: GrapevineAgentDown
+        exp_alerts:
+          - exp_labels: { severity: inform, job: grapevine, instance: b }
+            exp_annotations: { summary: 'the agent at b does not answer' }

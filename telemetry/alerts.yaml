@@ -1,4 +1,5 @@
-# Alerts for a mesh that Prometheus scrapes as job "grapevine". Symptoms page somebody; causes inform.
+# Alerts for a mesh that Prometheus scrapes as job "grapevine", or that sends it metrics by OTLP.
+# Symptoms page somebody; causes inform.
 # `grapevine status` on any host, and the dashboard of any agent, name the culprit and the remedy.
 groups:
   - name: grapevine
@@ -24,7 +25,10 @@ groups:
         annotations:
           summary: 'no agent knows a healthy instance of {{ $labels.service }}'
       - alert: GrapevineViewsDiffer
-        expr: max(grapevine_members{state="alive"}) - min(grapevine_members{state="alive"}) > 0
+        # By OTLP, the last value of an agent that has stopped would count for five minutes.
+        expr: |
+          max(last_over_time(grapevine_members{state="alive"}[2m]))
+            - min(last_over_time(grapevine_members{state="alive"}[2m])) > 0
         for: 3m
         labels: { severity: page }
         annotations:
@@ -49,7 +53,11 @@ groups:
         annotations:
           summary: '{{ $value }} nodes are dead: start their agents, or forget them'
       - alert: GrapevineAgentDown
-        expr: up{job="grapevine"} == 0
+        # Agents that send OTLP have target_info instead of up; a silent one is remembered for a day.
+        expr: |
+          up{job="grapevine"} == 0
+            or max by (job, instance) (last_over_time(target_info{job="grapevine"}[1d]))
+              unless max by (job, instance) (last_over_time(target_info{job="grapevine"}[2m]))
         for: 5m
         labels: { severity: inform }
         annotations:

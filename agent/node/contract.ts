@@ -2,6 +2,7 @@
  * What a node is assembled from: the seams to its environment, its settings, and the listener for its
  * events.
  */
+
 import type { ActorsOptions } from "../../core/actors/actors.ts";
 import type { AnyActorDefinition } from "../../core/actors/definition.ts";
 import type { Entrance, LocalInstance } from "../../core/ends/gate.ts";
@@ -21,6 +22,7 @@ import type {
   Verifier,
 } from "../../core/seams.ts";
 import type { AcceptStream } from "../../core/stream/carrier.ts";
+import type { Propagation } from "../../core/trace.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { InstanceView, MeshView } from "../../core/view.ts";
 import type { MembershipConfig } from "../../membership/detector/config.ts";
@@ -110,6 +112,8 @@ export interface NodeSettings {
   readonly namespace?: string;
   /** Share of new traces that are marked as sampled, from 0 to 1. Default 1. */
   readonly sampledShare?: number;
+  /** By default, the trace fields that a client has sent are passed on unchanged. */
+  readonly propagation?: Propagation | undefined;
 }
 
 export interface NodeListener {

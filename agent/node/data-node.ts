@@ -50,7 +50,7 @@ export interface DataNodeOptions<Instance extends LocalInstance>
 
 export type DataNodeSettings = Pick<
   NodeSettings,
-  "self" | "certificate" | "egress" | "namespace" | "sampledShare"
+  "self" | "certificate" | "egress" | "namespace" | "sampledShare" | "propagation"
 >;
 
 export interface DataListener
@@ -205,6 +205,7 @@ export class DataNode<Instance extends LocalInstance> {
       namespace,
       egress,
       sampledShare,
+      propagation: settings.propagation,
       carrierTo: (peer, waiter) => {
         if (peer === self) return loopback;
         return this.links.carrierTo(peer, view().members.get(peer)?.link ?? "", waiter);

@@ -72,8 +72,10 @@ export class Traffic {
     this.#lookSoon();
   }
 
+  /** Records that still wait for their caller are passed on without one, so that their spans are not lost. */
   stop(): void {
     this.#timer?.cancel();
+    for (const { recorded } of this.#waiting.splice(0)) this.#add(recorded, CLIENTS);
   }
 
   #add(recorded: Recorded, from: string): void {

@@ -234,10 +234,17 @@ export class DataThread {
 
   #createNode(certificate: Uint8Array): DataNode<LocalInstance> {
     const { setup, clock, links } = this.#options;
-    const { self, namespace, sampledShare, memory, thread } = setup;
+    const { self, namespace, sampledShare, propagation, memory, thread } = setup;
     const shared = new MemoryNumbers(memory, thread);
     return new DataNode<LocalInstance>({
-      settings: { self, certificate, namespace, sampledShare, egress: () => this.#egress },
+      settings: {
+        self,
+        certificate,
+        namespace,
+        sampledShare,
+        propagation,
+        egress: () => this.#egress,
+      },
       clock,
       random: systemRandom(),
       links,

@@ -99,6 +99,7 @@ export class DataThreads {
         dataLoop,
         namespace,
         sampledShare,
+        propagation: config.propagation,
         memory: createSharedMemory(),
         self: trust.identity.id,
         privateKey: trust.identity.privateKey.raw,

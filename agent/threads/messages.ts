@@ -22,7 +22,8 @@ import type { SharedMemory } from "./shared-memory.ts";
 import type { ViewChange } from "./view-changes.ts";
 
 /** Given to a data thread when it starts. */
-export interface ThreadSetup extends Pick<AgentConfig, "dataLoop" | "namespace" | "sampledShare"> {
+export interface ThreadSetup
+  extends Pick<AgentConfig, "dataLoop" | "namespace" | "sampledShare" | "propagation"> {
   /** From 1; the main thread is 0. */
   readonly thread: number;
   readonly memory: SharedMemory;

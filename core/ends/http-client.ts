@@ -13,7 +13,7 @@
 import { latin1, memory, SCRATCH, SCRATCH_BYTES, writeText } from "../bytes/arena.ts";
 import { GrapevineError, type RequestErrorCode } from "../errors.ts";
 import { BODY_CHUNKED, BODY_SIZED, BodyReader } from "../http/body.ts";
-import type { ListenerMode } from "../http/destination.ts";
+import { type ListenerMode, RELAY_AUTHORITY } from "../http/destination.ts";
 import { encodeFailure } from "../http/failure.ts";
 import { head, MORE, REFUSED } from "../http/head.ts";
 import { judgeRequest } from "../http/judge.ts";
@@ -79,6 +79,8 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
    * The proxy's user of the last request; everything inside a CONNECT tunnel belongs to the same one.
    */
   #user: ProxyUser | undefined;
+  /** The user for whom a relay has opened this connection. */
+  #relayedUser: ProxyUser | undefined;
   #hasClientEnd = false;
   /** The client has sent an invalid request, so the connection cannot be kept. */
   #isFaulty = false;
@@ -331,7 +333,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
 
   /** The user that opened the tunnel in which the requests arrive. */
   get #connectedUser(): ProxyUser | undefined {
-    return this.#mode === this.#context.mode ? undefined : this.#user;
+    return this.#mode === this.#context.mode ? this.#relayedUser : this.#user;
   }
 
   #begin(front: FrontRequest, at: number, end: number): number {
@@ -378,6 +380,10 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
     if (this.#mode.kind !== "proxy") {
       const message = "only the proxy supports CONNECT; this listener serves a single service";
       this.onFail(new GrapevineError("unsupported", message));
+    } else if (authority === RELAY_AUTHORITY) {
+      this.#relayedUser = this.#user;
+      this.#write(`${ESTABLISHED}\r\n`);
+      this.#finish();
     } else if (destination.kind === "mesh" && isHttp(protocolOf(destination.service))) {
       this.#connected = { authority, destination };
       this.#reply = undefined;

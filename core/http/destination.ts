@@ -42,6 +42,12 @@ export function entryOf(
   return mode.kind === "gateway" ? { ...mode.entry(), serverName } : undefined;
 }
 
+/**
+ * A CONNECT to this name leads to the proxy itself: its credentials then count for all requests on the
+ * connection. A relay sends it on behalf of a program that cannot send credentials.
+ */
+export const RELAY_AUTHORITY = "proxy.grapevine.invalid:80";
+
 const HTTP_PORT = 80;
 
 /** Requests share their destinations: by the listener if it has only one, otherwise by the host they ask for. */

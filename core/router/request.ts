@@ -4,8 +4,7 @@
  * of this one. Every request ends once: its caller is notified, unless it has given up, and one decision
  * record is published.
  */
-
-import { buffer, endLine, literal, readText, SCRATCH, writeLiteral } from "../bytes/arena.ts";
+import { buffer, SCRATCH } from "../bytes/arena.ts";
 import { GrapevineError, isRequestErrorCode, type RequestErrorCode } from "../errors.ts";
 import type { BodyReader } from "../http/body.ts";
 import { head, REFUSED } from "../http/head.ts";
@@ -13,6 +12,7 @@ import { isIdempotent, isSafe } from "../http/idempotence.ts";
 import { judgeResponse } from "../http/judge.ts";
 import { type RawHeaders, type ResponseHead, SWITCHING_PROTOCOLS } from "../http/message.ts";
 import { NO_FIELDS } from "../http/syntax.ts";
+import { joinTrace } from "../http/trace-fields.ts";
 import {
   grpcStatusFields,
   grpcStatusOf,
@@ -36,7 +36,7 @@ import {
 } from "../stream/frames.ts";
 import { blankOpening, type Opening, openingName } from "../stream/opening.ts";
 import type { Stream, StreamEnd } from "../stream/stream.ts";
-import { halfOfId, TRACEPARENT_BYTES, writeTraceparent } from "../trace.ts";
+import { halfOfId } from "../trace.ts";
 import type { Millis, NodeId } from "../types.ts";
 import { registeredPort } from "../view.ts";
 import { isOverlong, OVERLONG } from "./added-fields.ts";
@@ -64,7 +64,6 @@ const UNREAD: StreamEnd = {
 const NONE: readonly never[] = [];
 const CONTINUE = 100;
 const SERVER_ERROR = 500;
-const TRACEPARENT = literal("traceparent: ");
 const TUNNEL_HEAD: ResponseHead = { status: 200, reason: "", headers: NO_FIELDS, body: "chunked" };
 
 /** Of answers that a route gives instead of an instance. */
@@ -394,15 +393,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   }
 
   #addTrace(): void {
-    const { random, sampledShare } = this.#home.options;
-    if (head.traceparent !== 0) {
-      this.#record.traceparent = readText(head.traceparent, head.traceparent + TRACEPARENT_BYTES);
-      return;
-    }
-    const at = writeLiteral(TRACEPARENT, head.end);
-    const end = writeTraceparent(this.id, random, sampledShare, at);
-    this.#record.traceparent = readText(at, end);
-    head.end = endLine(end);
+    this.#record.traceparent = joinTrace(this.id, this.#home.options);
   }
 
   #startOutside(host: string): void {

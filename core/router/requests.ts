@@ -12,7 +12,7 @@ import type { DecisionRecord } from "../record.ts";
 import type { Random, Timer } from "../seams.ts";
 import { Spares } from "../spares.ts";
 import type { Carrier } from "../stream/carrier.ts";
-import { createRequestId } from "../trace.ts";
+import { createRequestId, type Propagation } from "../trace.ts";
 import type { Millis, NodeId, ServiceKey } from "../types.ts";
 import type { InstanceView } from "../view.ts";
 import type { ChoiceOptions } from "./attempts.ts";
@@ -38,6 +38,8 @@ export interface RequestsOptions extends ChoiceOptions {
   readonly egress: () => "allow" | "deny";
   /** The share of traces started here that are marked as sampled, from 0 to 1. */
   readonly sampledShare: number;
+  /** By default, the trace fields that a client has sent are passed on unchanged. */
+  readonly propagation?: Propagation | undefined;
   /**
    * Returns the connection to a node, or why there is none. Undefined: `waiter` will be notified.
    */
