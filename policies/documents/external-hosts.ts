@@ -8,6 +8,12 @@ export const EXTERNAL_HOST_KIND = "XBackend";
 
 const PROTOCOLS = ["HTTP", "HTTP11", "HTTP2", "H2C", "GRPC", "TCP", "WSS", "MCP"] as const;
 
+export interface AuthorityRef {
+  readonly group: string;
+  readonly kind: string;
+  readonly name: string;
+}
+
 export interface ExternalHostSpec {
   readonly port: { readonly number?: number; readonly port?: number };
   readonly externalHostname: { readonly hostname: string };
@@ -16,7 +22,7 @@ export interface ExternalHostSpec {
     readonly mode: "None" | "ServerOnly";
     readonly validation?: {
       readonly hostname: string;
-      readonly caCertificateRefs?: readonly { readonly name: string }[];
+      readonly caCertificateRefs?: readonly AuthorityRef[];
     };
   };
 }

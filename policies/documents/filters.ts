@@ -7,9 +7,29 @@ import {
   PORT,
   PRECISE_HOSTNAME,
 } from "./references.ts";
-import { boolean, choice, integer, list, object, type Rule, type Schema, text } from "./schema.ts";
+import {
+  boolean,
+  choice,
+  integer,
+  list,
+  object,
+  type Rule,
+  type Schema,
+  shaped,
+  text,
+} from "./schema.ts";
 
-const METHODS = ["GET", "HEAD", "POST", "PUT", "DELETE", "CONNECT", "OPTIONS", "TRACE", "PATCH"];
+export const METHODS = [
+  "GET",
+  "HEAD",
+  "POST",
+  "PUT",
+  "DELETE",
+  "CONNECT",
+  "OPTIONS",
+  "TRACE",
+  "PATCH",
+];
 export const METHOD = choice(...METHODS);
 
 /** These fields frame the body or concern a single connection, so each hop sets its own. */
@@ -171,7 +191,7 @@ function filters(fields: Readonly<Record<string, Schema>>): Schema {
     }
   });
   const all = list(filter, { max: 16 });
-  return (value, path, faults) => {
+  return shaped({ item: filter }, (value, path, faults) => {
     const count = faults.length;
     all(value, path, faults);
     if (faults.length > count) return;
@@ -185,7 +205,7 @@ function filters(fields: Readonly<Record<string, Schema>>): Schema {
     if (seen.has("RequestRedirect") && seen.has("URLRewrite")) {
       faults.push({ path, message: "RequestRedirect and URLRewrite exclude each other" });
     }
-  };
+  });
 }
 
 export const HTTP_ROUTE_FILTERS = filters(HTTP_FILTERS);

@@ -1,6 +1,17 @@
 /** Gateway, GatewayClass and ReferenceGrant. */
-import { GROUP, HOSTNAME, KIND, NAMESPACE, OBJECT_NAME, PORT, SECTION_NAME } from "./references.ts";
-import { anything, choice, labels, list, object, type Rule, text } from "./schema.ts";
+import { GATEWAY_TLS } from "./gateway-tls.ts";
+import { LABEL_SELECTOR } from "./label-selector.ts";
+import {
+  GROUP,
+  HOSTNAME,
+  KIND,
+  NAMESPACE,
+  OBJECT_NAME,
+  OBJECT_REF,
+  PORT,
+  SECTION_NAME,
+} from "./references.ts";
+import { anything, choice, labels, lenient, list, object, type Rule, text } from "./schema.ts";
 
 const DOMAIN_PATH = /^[a-z0-9.-]+\/[A-Za-z0-9/._~%!$&'()*+,;=:-]+$/;
 
@@ -25,20 +36,20 @@ export const GATEWAY_CLASS = object(
   ["controllerName"],
 );
 
-const CERTIFICATE_REF = object(
-  { group: GROUP, kind: KIND, name: OBJECT_NAME, namespace: NAMESPACE },
-  ["name"],
-);
-
 const LISTENER_TLS = object({
   mode: choice("Terminate", "Passthrough"),
-  certificateRefs: list(CERTIFICATE_REF, { max: 64 }),
+  certificateRefs: list(OBJECT_REF, { max: 64 }),
   frontendValidation: anything,
   options: labels,
 });
 
+const NAMESPACES = object({
+  from: choice("All", "Selector", "Same", "None"),
+  selector: lenient(LABEL_SELECTOR),
+});
+
 const ALLOWED_ROUTES = object({
-  namespaces: object({ from: choice("All", "Selector", "Same", "None"), selector: anything }),
+  namespaces: NAMESPACES,
   kinds: list(object({ group: GROUP, kind: KIND }, ["kind"]), { max: 8 }),
 });
 
@@ -100,8 +111,8 @@ export const GATEWAY = object(
       },
     ),
     infrastructure: anything,
-    allowedListeners: anything,
-    tls: anything,
+    allowedListeners: lenient(object({ namespaces: NAMESPACES })),
+    tls: lenient(GATEWAY_TLS),
     defaultScope: choice("All", "None"),
   },
   ["gatewayClassName", "listeners"],
@@ -110,9 +121,7 @@ export const GATEWAY = object(
 
 export const LISTENER_SET = object(
   {
-    parentRef: object({ group: GROUP, kind: KIND, name: OBJECT_NAME, namespace: NAMESPACE }, [
-      "name",
-    ]),
+    parentRef: OBJECT_REF,
     listeners: list(LISTENER, { min: 1, max: 64, unique: "name" }),
   },
   ["parentRef", "listeners"],

@@ -5,22 +5,14 @@
 import type { PolicyKey, PolicyObject } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { ACCESS_POLICY } from "./access-policies.ts";
+import { NAMESPACE_SPEC, SERVICE } from "./core-kinds.ts";
 import { EXPERIMENTAL_GROUP, EXTERNAL_HOST, EXTERNAL_HOST_KIND } from "./external-hosts.ts";
 import { GATEWAY, GATEWAY_CLASS, LISTENER_SET, REFERENCE_GRANT } from "./gateways.ts";
 import { FAULT_KIND, INJECTED_FAULT } from "./injected-faults.ts";
 import { RATE_LIMIT } from "./rate-limits.ts";
-import { NAMESPACE, OBJECT_NAME, PORT } from "./references.ts";
+import { NAMESPACE, OBJECT_NAME } from "./references.ts";
 import { GRPC_ROUTE, HTTP_ROUTE, TCP_ROUTE, TLS_ROUTE } from "./routes.ts";
-import {
-  anything,
-  type Fault,
-  isAbsent,
-  labels,
-  list,
-  object,
-  type Schema,
-  text,
-} from "./schema.ts";
+import { anything, type Fault, isAbsent, labels, object, type Schema, text } from "./schema.ts";
 import { SERVICE_POLICY } from "./service-policies.ts";
 
 export const GATEWAY_GROUP = "gateway.networking.k8s.io";
@@ -53,21 +45,6 @@ function core(fields: Readonly<Record<string, Schema>>, hasNamespace = true): Ki
   return { group: "", versions: ["v1"], hasNamespace, fields, required: [] };
 }
 
-const servicePorts = list(
-  (value, path, faults) => {
-    const port = isRecord(value) ? value["port"] : undefined;
-    if (port === undefined) faults.push({ path, message: "port is missing" });
-    else PORT(port, [...path, "port"], faults);
-  },
-  { max: 64 },
-);
-
-const serviceSpec: Schema = (value, path, faults) => {
-  if (isRecord(value) && !isAbsent(value["ports"])) {
-    servicePorts(value["ports"], [...path, "ports"], faults);
-  }
-};
-
 const KINDS: Readonly<Record<string, Kind>> = {
   HTTPRoute: gatewayApi("v1 v1beta1 v1alpha2", HTTP_ROUTE),
   GRPCRoute: gatewayApi("v1 v1alpha2", GRPC_ROUTE),
@@ -82,8 +59,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
   AccessPolicy: own(ACCESS_POLICY),
   RateLimit: own(RATE_LIMIT),
   [FAULT_KIND]: own(INJECTED_FAULT),
-  Service: core({ spec: serviceSpec }),
-  Namespace: core({ spec: anything }, false),
+  Service: core({ spec: SERVICE }),
+  Namespace: core({ spec: NAMESPACE_SPEC }, false),
   Secret: core({ type: anything, data: labels, stringData: labels, immutable: anything }),
   ConfigMap: core({ data: labels, binaryData: anything, immutable: anything }),
 };
@@ -149,6 +126,12 @@ export function faultsOf(input: unknown): readonly Fault[] {
 export function isEnforceable(object: PolicyObject): boolean {
   const { kind } = object;
   return kind === "AccessPolicy" || kind === "Secret" || faultsOf(object).length === 0;
+}
+
+/** Returns undefined if there is no such kind. */
+export function schemaOfKind(kind: string): Schema | undefined {
+  const known = Object.hasOwn(KINDS, kind) ? KINDS[kind] : undefined;
+  return known && schemaOf(known);
 }
 
 function schemaOf({ fields, required, hasNamespace }: Kind): Schema {

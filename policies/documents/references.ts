@@ -49,6 +49,16 @@ export const PARENT_REF = object(
   ["name"],
 );
 
+export const OBJECT_REF = object(
+  { group: GROUP, kind: KIND, name: OBJECT_NAME, namespace: NAMESPACE },
+  ["name"],
+);
+
+/** The core group has no name, but the documentation of Kubernetes calls it "core". */
+export function groupOf({ group = "" }: { readonly group?: unknown }): unknown {
+  return group === "core" ? "" : group;
+}
+
 const REFERENCE = {
   group: GROUP,
   kind: KIND,

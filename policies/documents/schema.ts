@@ -16,7 +16,18 @@ export interface Fault {
   readonly known?: readonly string[];
 }
 
-export type Schema = (value: unknown, path: Path, faults: Fault[]) => void;
+type Check = (value: unknown, path: Path, faults: Fault[]) => void;
+
+/** The parts of a schema, for those who walk it. */
+interface Shape {
+  readonly fields?: Readonly<Record<string, Schema>>;
+  readonly item?: Schema;
+  readonly choices?: readonly (string | number)[];
+  /** What new objects are held to, if that is more than stored ones need to stay in force. */
+  readonly strict?: Schema;
+}
+
+export type Schema = Check & Shape;
 
 /** Reports an error in a field of an object. */
 export type Blame = (message: string, ...field: Path) => void;
@@ -27,6 +38,21 @@ export type Rule = (object: Readonly<Record<string, unknown>>, blame: Blame) => 
 const QUOTED_CHARS_MAX = 80;
 
 export const anything: Schema = () => {};
+
+export function shaped(shape: Shape, check: Check): Schema {
+  return Object.assign(check, shape);
+}
+
+/** Only checks `required`. The review of an object reports what else `strict` finds. */
+export function lenient(strict: Schema, required: Check = anything): Schema {
+  return shaped({ strict }, (value, path, faults) => required(value, path, faults));
+}
+
+export function faultsIn(schema: Schema, value: unknown, path: Path = []): readonly Fault[] {
+  const faults: Fault[] = [];
+  schema(value, path, faults);
+  return faults;
+}
 
 /** `what` completes "must be ...". */
 export function text(what: string, form: RegExp, lengthMax: number): Schema {
@@ -57,12 +83,13 @@ export const boolean: Schema = (value, path, faults) => {
 };
 
 export function choice(...known: readonly (string | number)[]): Schema {
-  return (value, path, faults) => {
+  return shaped({ choices: known }, (value, path, faults) => {
     if (known.includes(value as string)) return;
     const words = known.map(String);
     const message = `must be ${listed(words)}, not ${quoted(value)}`;
-    faults.push({ path, message, word: String(value), known: words });
-  };
+    const word = typeof value === "object" ? typeName(value) : String(value);
+    faults.push({ path, message, word, known: words });
+  });
 }
 
 export interface ListBounds {
@@ -73,7 +100,7 @@ export interface ListBounds {
 }
 
 export function list(item: Schema, { min = 0, max, unique }: ListBounds): Schema {
-  return (value, path, faults) => {
+  return shaped({ item }, (value, path, faults) => {
     if (!Array.isArray(value)) {
       faults.push({ path, message: `must be a list, not ${typeName(value)}` });
       return;
@@ -84,7 +111,7 @@ export function list(item: Schema, { min = 0, max, unique }: ListBounds): Schema
     }
     for (const [at, entry] of value.entries()) item(entry, [...path, at], faults);
     if (unique !== undefined) checkUnique(value, unique, path, faults);
-  };
+  });
 }
 
 function checkUnique(items: readonly unknown[], field: string, path: Path, faults: Fault[]): void {
@@ -120,7 +147,7 @@ export function object(
   ...rules: readonly Rule[]
 ): Schema {
   const known = Object.keys(fields);
-  return (value, path, faults) => {
+  return shaped({ fields }, (value, path, faults) => {
     if (!isRecord(value)) {
       faults.push({ path, message: `must be an object, not ${typeName(value)}` });
       return;
@@ -140,7 +167,7 @@ export function object(
     if (faults.length > count) return;
     const blame: Blame = (message, ...field) => faults.push({ path: [...path, ...field], message });
     for (const rule of rules) rule(value, blame);
-  };
+  });
 }
 
 export function isAbsent(value: unknown): value is null | undefined {

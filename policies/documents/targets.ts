@@ -19,7 +19,7 @@ export interface TargetRef {
 export const TARGET_REFS = list(
   object(
     {
-      group: choice("", EXPERIMENTAL_GROUP),
+      group: choice("", "core", EXPERIMENTAL_GROUP),
       kind: choice("Service", EXTERNAL_HOST_KIND),
       name: OBJECT_NAME,
     },

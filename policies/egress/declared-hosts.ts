@@ -3,7 +3,7 @@ import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ExternalHost, ExternalHosts, ExternalTls } from "../../core/router/external-hosts.ts";
 import type { RegisteredProtocol, ServiceKey } from "../../core/types.ts";
-import { authorityIn } from "../documents/certificate-authority.ts";
+import { authorityIn, configMapOf } from "../documents/certificate-authority.ts";
 import { EXTERNAL_HOST_KIND, type ExternalHostSpec } from "../documents/external-hosts.ts";
 import { faultsOf } from "../documents/kinds.ts";
 import { compareAge, PolicyIndex } from "../documents/policy-index.ts";
@@ -82,11 +82,12 @@ function tlsOf(
   { tls, externalHostname, protocol = "HTTP" }: ExternalHostSpec,
   index: PolicyIndex,
 ): ExternalTls | undefined {
-  if (tls === undefined || tls.mode === "None") return undefined;
+  // Whoever says how to verify the server does not mean to send it plain text.
+  if (tls === undefined || (tls.mode === "None" && tls.validation === undefined)) return undefined;
   const { hostname: serverName = externalHostname.hostname, caCertificateRefs } =
     tls.validation ?? {};
-  const maps = caCertificateRefs?.map((ref) => index.find("ConfigMap", namespace, ref.name));
-  const isHttp2 = protocol === "HTTP2" || protocol === "GRPC";
+  const maps = caCertificateRefs?.map((ref) => configMapOf(ref, namespace, index));
+  const isHttp2 = ["HTTP2", "H2C", "GRPC"].includes(protocol);
   return {
     id: [namespace, name, generation, ...(maps ?? []).map((map) => map?.generation)].join(" "),
     serverName,

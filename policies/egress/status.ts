@@ -1,6 +1,6 @@
 /** The status of XBackends: whether this mesh can use them as they are written. */
 import type { PolicyDocument } from "../../core/policy.ts";
-import { authorityIn } from "../documents/certificate-authority.ts";
+import { authorityIn, configMapOf, isConfigMapRef } from "../documents/certificate-authority.ts";
 import { type Condition, dated } from "../documents/condition.ts";
 import type { ExternalHostSpec } from "../documents/external-hosts.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
@@ -12,9 +12,7 @@ export function externalHostStatus(
   const { group, kind, namespace, name } = document;
   const { tls } = document.object["spec"] as ExternalHostSpec;
   const refs = tls?.validation?.caCertificateRefs ?? [];
-  const missing = refs.find(
-    (ref) => authorityIn(index.find("ConfigMap", namespace, ref.name)) === undefined,
-  );
+  const missing = refs.find((ref) => authorityIn(configMapOf(ref, namespace, index)) === undefined);
   const condition: Condition =
     missing === undefined
       ? { type: "Accepted", status: "True", reason: "Accepted", message: "" }
@@ -22,7 +20,9 @@ export function externalHostStatus(
           type: "Accepted",
           status: "False",
           reason: "InvalidCACertificateRef",
-          message: `ConfigMap ${namespace}/${missing.name} has no certificate in ca.crt`,
+          message: isConfigMapRef(missing)
+            ? `ConfigMap ${namespace}/${missing.name} has no certificate in ca.crt`
+            : `${missing.kind} ${missing.name} is not a ConfigMap`,
         };
   return {
     ancestors: [

@@ -8,6 +8,7 @@ import type { Route } from "../routes/route.ts";
 import type { ParentRef } from "../routes/specs.ts";
 import { ANY_HOST, commonHosts } from "./hostnames.ts";
 import type { Fault, Listener } from "./listeners.ts";
+import { readNamespaceRule } from "./namespace-rules.ts";
 import { admits } from "./namespaces.ts";
 
 export interface Attachment {
@@ -56,7 +57,7 @@ export function attach(
     ({ kinds, spec, owner }) =>
       kinds.includes(kind) &&
       admits(
-        { from: "Same", ...spec.allowedRoutes?.namespaces },
+        readNamespaceRule(spec.allowedRoutes?.namespaces, "Same"),
         owner.namespace,
         namespace,
         index,
@@ -67,10 +68,8 @@ export function attach(
     return { reason: "NotAllowedByListeners", message };
   }
   const attachments = open.flatMap((listener): Attachment[] => {
-    const wanted = route.spec.hostnames ?? [];
-    const hosts = (wanted.length === 0 ? [ANY_HOST] : wanted).flatMap(
-      (host) => commonHosts(listener.host, host) ?? [],
-    );
+    const wanted = route.spec.hostnames ?? [ANY_HOST];
+    const hosts = wanted.flatMap((host) => commonHosts(listener.host, host) ?? []);
     return hosts.length === 0 ? [] : [{ listener, hosts }];
   });
   if (attachments.length > 0) return attachments;

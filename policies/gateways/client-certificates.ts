@@ -1,28 +1,21 @@
 /** Determines from a Gateway's tls.frontend which client certificates its TLS listeners require. */
 import type { PolicyDocument } from "../../core/policy.ts";
-import { authorityIn } from "../documents/certificate-authority.ts";
+import { isRecord } from "../../core/trust/fields.ts";
+import { authorityIn, isConfigMapRef } from "../documents/certificate-authority.ts";
+import { fieldsAt, valueAt } from "../documents/fields.ts";
+import { GATEWAY_TLS } from "../documents/gateway-tls.ts";
 import { GATEWAY_GROUP } from "../documents/kinds.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
+import { PORT } from "../documents/references.ts";
+import { faultsIn, type Path } from "../documents/schema.ts";
 import { isGranted } from "./grants.ts";
 import type { Fault } from "./listeners.ts";
 
-interface Validation {
-  readonly caCertificateRefs?: readonly {
-    readonly group?: string;
-    readonly kind?: string;
-    readonly namespace?: string;
-    readonly name: string;
-  }[];
-  readonly mode?: string;
-}
-
-interface PortTls {
-  readonly validation?: Validation;
-}
-
-export interface FrontendTls {
-  readonly default?: PortTls;
-  readonly perPort?: readonly { readonly port: number; readonly tls?: PortTls }[];
+interface AuthorityRef {
+  readonly group?: string;
+  readonly kind?: string;
+  readonly namespace?: string;
+  readonly name: string;
 }
 
 /** How client certificates are validated. */
@@ -33,55 +26,91 @@ export interface ClientCheck {
   readonly isOptional: boolean;
 }
 
-const GATEWAY = { group: GATEWAY_GROUP, kind: "Gateway" } as const;
+export interface ClientDemand {
+  readonly check: ClientCheck;
+  /** A dangling reference. */
+  readonly fault: Fault | undefined;
+  /** Set if it is unclear what the Gateway requires. No client is accepted then. */
+  readonly slip: string | undefined;
+}
 
-/** Returns undefined if clients need no certificate. A dangling reference is an error. */
-export function clientCheckOf(
-  frontend: FrontendTls | undefined,
-  port: number,
+const GATEWAY = { group: GATEWAY_GROUP, kind: "Gateway" } as const;
+const NOBODY: ClientCheck = { authorities: [], isOptional: false };
+
+/** Returns undefined if clients need no certificate. A stored `tls` may have any shape. */
+export function clientDemandOf(
   gateway: PolicyDocument,
+  port: number,
   index: PolicyIndex,
-): { readonly check: ClientCheck; readonly fault: Fault | undefined } | undefined {
-  const own = frontend?.perPort?.find((each) => each.port === port)?.tls;
-  const validation = (own ?? frontend?.default)?.validation;
-  if (validation === undefined) return undefined;
-  const authorities: string[] = [];
-  let fault: Fault | undefined;
-  for (const ref of validation.caCertificateRefs ?? []) {
-    const found = authorityOf(ref, gateway, index);
-    if (typeof found === "string") authorities.push(found);
-    else fault ??= found;
+): ClientDemand | undefined {
+  const tls = valueAt(gateway.object, "spec.tls");
+  if (tls === undefined) return undefined;
+  const own = fieldsAt(tls, "frontend.perPort.*").find(
+    ({ value }) => valueAt(value, "port") === port,
+  );
+  const slip = faultsIn(GATEWAY_TLS, tls).find(({ path }) =>
+    mayHideCheck(path, tls, port, own !== undefined),
+  );
+  if (slip !== undefined) {
+    const place = ["spec", "tls", ...slip.path].join(".");
+    return { check: NOBODY, fault: undefined, slip: `${place}: ${slip.message}` };
   }
-  return { check: { authorities, isOptional: isOptional(validation) }, fault };
+  const validation =
+    valueAt(own?.value, "tls.validation") ?? valueAt(tls, "frontend.default.validation");
+  if (validation === undefined) return undefined;
+  const found = fieldsAt(validation, "caCertificateRefs.*").flatMap(({ value }) =>
+    isReadable(value) ? authorityOf(value, gateway, index) : [],
+  );
+  const authorities = found.filter((each) => typeof each === "string");
+  const fault = found.find((each) => typeof each !== "string");
+  return { check: { authorities, isOptional: isOptional(validation) }, fault, slip: undefined };
+}
+
+/** Whether a mistake at this path of `tls` may keep a validation from applying to the port. */
+function mayHideCheck(path: Path, tls: unknown, port: number, hasOwn: boolean): boolean {
+  const [, section, at] = path;
+  const inside = section === "default" ? path[2] : path[3] === "tls" && path[4];
+  // A mistake in a validation loses an authority or the optional mode, which admits less.
+  if (inside === "validation") return false;
+  if (section === "default") return !hasOwn;
+  if (section !== "perPort" || at === undefined) return true;
+  const entry = fieldsAt(tls, "frontend.perPort.*").find((each) => each.path.at(-1) === at);
+  const named = valueAt(entry?.value, "port");
+  return named === port || faultsIn(PORT, named).length > 0;
 }
 
 /** Whether any port accepts clients without a valid certificate. */
-export function hasOptionalChecks(frontend: FrontendTls | undefined): boolean {
-  const all = [frontend?.default, ...(frontend?.perPort ?? []).map(({ tls }) => tls)];
-  return all.some((each) => each?.validation !== undefined && isOptional(each.validation));
+export function hasOptionalChecks({ object }: PolicyDocument): boolean {
+  return ["default", "perPort.*.tls"]
+    .flatMap((place) => fieldsAt(object, `spec.tls.frontend.${place}.validation`))
+    .some(({ value }) => isOptional(value));
 }
 
-function isOptional({ mode }: Validation): boolean {
-  return mode === "AllowInsecureFallback";
+function isOptional(validation: unknown): boolean {
+  return valueAt(validation, "mode") === "AllowInsecureFallback";
+}
+
+export function isSameCheck(one: ClientCheck, other: ClientCheck): boolean {
+  const text = ({ authorities }: ClientCheck) => authorities.toSorted().join();
+  return one.isOptional === other.isOptional && text(one) === text(other);
+}
+
+function isReadable(ref: unknown): ref is AuthorityRef {
+  return isRecord(ref) && Object.values(ref).every((field) => typeof field === "string");
 }
 
 function authorityOf(
-  {
-    group = "",
-    kind = "ConfigMap",
-    namespace,
-    name,
-  }: NonNullable<Validation["caCertificateRefs"]>[number],
+  ref: AuthorityRef,
   gateway: PolicyDocument,
   index: PolicyIndex,
 ): string | Fault {
-  if (group !== "" || kind !== "ConfigMap") {
+  const { kind = "ConfigMap", namespace: home = gateway.namespace, name } = ref;
+  if (!isConfigMapRef(ref)) {
     const message = `${kind} ${name} is not a ConfigMap`;
     return { reason: "InvalidCACertificateKind", message };
   }
-  const home = namespace ?? gateway.namespace;
   const from = { ...GATEWAY, namespace: gateway.namespace };
-  if (!isGranted(index, from, { group, kind, namespace: home, name })) {
+  if (!isGranted(index, from, { group: "", kind, namespace: home, name })) {
     const message = `no ReferenceGrant in ${home} permits ConfigMap ${name}`;
     return { reason: "RefNotPermitted", message };
   }

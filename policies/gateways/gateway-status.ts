@@ -62,7 +62,7 @@ export function gatewayStatus(
   index: PolicyIndex,
   hosts: GatewayHosts,
 ) {
-  const { addresses: asked = [], tls } = document.object["spec"] as GatewaySpec;
+  const { addresses: asked = [] } = document.object["spec"] as GatewaySpec;
   const { addresses, unusable } = hosts;
   const wanted = asked.filter(({ value = "" }) => value !== "" && !unusable.includes(value));
   const fault = faultOfGateway(document);
@@ -78,7 +78,7 @@ export function gatewayStatus(
     conditions: [
       areAllOpen || fault !== undefined ? acceptance : { ...acceptance, ...LISTENERS_NOT_VALID },
       verdict("Programmed", isAnyOpen ? unserved : { ...LISTENERS_NOT_VALID, reason: "Invalid" }),
-      ...(hasOptionalChecks(tls?.frontend) ? [SERVES_ANYBODY] : []),
+      ...(hasOptionalChecks(document) ? [SERVES_ANYBODY] : []),
     ].map((condition) => dated(condition, document)),
     listeners: listeners.map((each) => listenerStatus(each, all, documents, index, unserved)),
     attachedListenerSets: new Set(

@@ -1,5 +1,6 @@
 /** Checks references to other namespaces, which need a ReferenceGrant there. */
 import type { PolicyIndex } from "../documents/policy-index.ts";
+import { groupOf } from "../documents/references.ts";
 
 export interface Referrer {
   readonly group: string;
@@ -27,7 +28,7 @@ export function isGranted(index: PolicyIndex, from: Referrer, to: Referent): boo
     );
     const isTo = grant.to.some(
       (each) =>
-        each.group === to.group &&
+        groupOf(each) === groupOf(to) &&
         each.kind === to.kind &&
         (each.name === undefined || each.name === to.name),
     );

@@ -1,7 +1,8 @@
 /** ListenerSets add listeners to a Gateway with another owner, if that Gateway allows it. */
 import type { PolicyDocument } from "../../core/policy.ts";
 import { compareAge, type PolicyIndex } from "../documents/policy-index.ts";
-import { admits, type NamespaceRule } from "./namespaces.ts";
+import { readNamespaceRule } from "./namespace-rules.ts";
+import { admits } from "./namespaces.ts";
 
 interface ListenerSetSpec {
   readonly parentRef: {
@@ -13,7 +14,7 @@ interface ListenerSetSpec {
 }
 
 interface WithAllowedListeners {
-  readonly allowedListeners?: { readonly namespaces?: NamespaceRule };
+  readonly allowedListeners?: { readonly namespaces?: unknown };
 }
 
 /** The parent Gateway of a ListenerSet; a Gateway is its own parent. */
@@ -31,7 +32,8 @@ export function isAllowed(
   index: PolicyIndex,
 ): boolean {
   const { allowedListeners } = gateway.object["spec"] as WithAllowedListeners;
-  return admits(allowedListeners?.namespaces ?? {}, gateway.namespace, set.namespace, index);
+  const rule = readNamespaceRule(allowedListeners?.namespaces, "None");
+  return admits(rule, gateway.namespace, set.namespace, index);
 }
 
 /** The allowed ListenerSets, in order of precedence for conflicts. */

@@ -4,8 +4,14 @@
  */
 import type { PolicyDocument } from "../../core/policy.ts";
 import { GATEWAY_GROUP } from "../documents/kinds.ts";
-import type { PolicyIndex } from "../documents/policy-index.ts";
-import { type ClientCheck, clientCheckOf, type FrontendTls } from "./client-certificates.ts";
+import { compareAge, type PolicyIndex } from "../documents/policy-index.ts";
+import { groupOf } from "../documents/references.ts";
+import {
+  type ClientCheck,
+  type ClientDemand,
+  clientDemandOf,
+  isSameCheck,
+} from "./client-certificates.ts";
 import { isGranted } from "./grants.ts";
 import { ANY_HOST } from "./hostnames.ts";
 import { listenerSetsOf } from "./listener-sets.ts";
@@ -44,7 +50,6 @@ export interface GatewaySpec {
   readonly listeners: readonly ListenerSpec[];
   readonly addresses?: readonly { readonly type?: string; readonly value?: string }[];
   readonly infrastructure?: { readonly parametersRef?: KindRef };
-  readonly tls?: { readonly frontend?: FrontendTls };
 }
 
 export interface Fault {
@@ -100,6 +105,37 @@ export function faultOfGateway(gateway: PolicyDocument): Fault | undefined {
 
 /** Returns the listeners of a Gateway and its ListenerSets. On a conflict, the first one wins. */
 export function listenersOf(gateway: PolicyDocument, index: PolicyIndex): readonly Listener[] {
+  const own = declaredListeners(gateway, index);
+  if (own.every(({ clientCheck }) => clientCheck === undefined)) return own;
+  const older = [...index.all("Gateway")]
+    .filter((other) => other !== gateway && compareAge(other, gateway) < 0)
+    .filter((other) => shareAddress(other, gateway))
+    .flatMap((other) => declaredListeners(other, index))
+    .filter(isListening);
+  return own.map((listener) => {
+    return { ...listener, protocolFault: listener.protocolFault ?? takenPort(listener, older) };
+  });
+}
+
+function shareAddress(one: PolicyDocument, other: PolicyDocument): boolean {
+  const [these, those] = [addressesOf(one), addressesOf(other)];
+  return these.length + those.length === 0 || these.some((address) => those.includes(address));
+}
+
+/** A port checks all its clients in one way, which would admit those of the other Gateway. */
+function takenPort({ spec, clientCheck }: Listener, older: readonly Listener[]): Fault | undefined {
+  if (clientCheck === undefined) return undefined;
+  const rival = older.find(
+    (other) =>
+      other.spec.port === spec.port && !isSameCheck(other.clientCheck ?? clientCheck, clientCheck),
+  );
+  if (rival === undefined) return undefined;
+  const { namespace, name } = rival.gateway;
+  const message = `Gateway ${namespace}/${name} requires other client certificates on port ${spec.port}; use another port or address`;
+  return { reason: "PortUnavailable", message };
+}
+
+function declaredListeners(gateway: PolicyDocument, index: PolicyIndex): readonly Listener[] {
   const all: Listener[] = [];
   for (const owner of [gateway, ...listenerSetsOf(gateway, index)]) {
     const { listeners } = owner.object["spec"] as GatewaySpec;
@@ -119,7 +155,6 @@ function readListener(
   spec: ListenerSpec,
   { gateway, owner, rivals, index }: ListenerContext,
 ): Listener {
-  const { tls } = gateway.object["spec"] as GatewaySpec;
   const protocol = spec.protocol.toUpperCase();
   const supported = KINDS[protocol] ?? [];
   const asked = spec.allowedRoutes?.kinds ?? [];
@@ -127,9 +162,7 @@ function readListener(
     group === GATEWAY_GROUP && supported.includes(kind);
   const unknown = asked.find((kind) => !isKnown(kind));
   const secrets = secretsOf(spec, owner, index);
-  const clients = endsTls(spec)
-    ? clientCheckOf(tls?.frontend, spec.port, gateway, index)
-    : undefined;
+  const clients = endsTls(spec) ? clientDemandOf(gateway, spec.port, index) : undefined;
   return {
     gateway,
     owner,
@@ -139,7 +172,7 @@ function readListener(
     kinds: asked.length === 0 ? supported : asked.filter(isKnown).map(({ kind }) => kind),
     secrets: "reason" in secrets ? [] : secrets.names,
     clientCheck: clients?.check,
-    protocolFault: protocolFaultOf(protocol, spec, clients?.check),
+    protocolFault: protocolFaultOf(protocol, spec, clients),
     conflict: conflictOf(spec, rivals),
     referenceFault:
       unknown === undefined
@@ -169,7 +202,7 @@ function isTls(protocol: string): boolean {
 function protocolFaultOf(
   protocol: string,
   spec: ListenerSpec,
-  clientCheck: ClientCheck | undefined,
+  clients: ClientDemand | undefined,
 ): Fault | undefined {
   const { tls } = spec;
   if (KINDS[protocol] === undefined) {
@@ -180,8 +213,8 @@ function protocolFaultOf(
     return { reason: "UnsupportedValue", message: "protocol HTTPS requires tls.mode Terminate" };
   }
   // Accepting unverified clients would be worse than accepting none.
-  if (clientCheck?.authorities.length === 0) {
-    const message = "no valid CA certificate to verify clients";
+  if (clients?.check.authorities.length === 0) {
+    const message = clients.slip ?? "no valid CA certificate to verify clients";
     return { reason: "NoValidCACertificate", message };
   }
   if (tls?.frontendValidation !== undefined) {
@@ -220,7 +253,8 @@ function secretsOf(
     return invalid(`certificateRefs is missing; ${spec.protocol} needs a certificate`);
   const names: string[] = [];
   for (const { group = "", kind = "Secret", namespace = owner.namespace, name } of refs) {
-    if (group !== "" || kind !== "Secret") return invalid(`${kind} ${name} is not a Secret`);
+    if (groupOf({ group }) !== "" || kind !== "Secret")
+      return invalid(`${kind} ${name} is not a Secret`);
     const from = { group: GATEWAY_GROUP, kind: owner.kind, namespace: owner.namespace };
     if (!isGranted(index, from, { group, kind, namespace, name })) {
       const message = `no ReferenceGrant in ${namespace} permits Secret ${name}`;

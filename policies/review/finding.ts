@@ -9,3 +9,7 @@ export interface Finding extends Fault {
 export function warning(path: Path, message: string): Finding {
   return { severity: "warning", path, message };
 }
+
+export function error(path: Path, message: string): Finding {
+  return { severity: "error", path, message };
+}

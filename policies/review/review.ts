@@ -3,21 +3,49 @@
  * `faultsOf` reports none of it, because a stored object that fails there goes out of force.
  */
 import type { PolicyObject } from "../../core/policy.ts";
+import type { Field } from "../documents/fields.ts";
+import { reviewAccess } from "./access.ts";
+import { reviewConfigMap, reviewData, reviewService } from "./core-kinds.ts";
 import type { Finding } from "./finding.ts";
-import { reviewRoute } from "./routes.ts";
+import { reviewGateway, reviewGatewayClass, reviewGrant, reviewListeners } from "./gateways.ts";
+import { reviewRequestRoute, reviewStreamRoute } from "./routes.ts";
+import { strictFaultsOf } from "./strict-schemas.ts";
+import {
+  reviewExternalHost,
+  reviewFault,
+  reviewRateLimit,
+  reviewServicePolicy,
+} from "./traffic.ts";
 
 export type { Finding } from "./finding.ts";
 
-type Review = (object: PolicyObject) => readonly Finding[];
+type Review = (object: Field) => readonly Finding[];
 
 const REVIEWS: ReadonlyMap<unknown, Review> = new Map([
-  ["HTTPRoute", reviewRoute],
-  ["GRPCRoute", reviewRoute],
-  ["TCPRoute", reviewRoute],
-  ["TLSRoute", reviewRoute],
+  ["HTTPRoute", reviewRequestRoute],
+  ["GRPCRoute", reviewRequestRoute],
+  ["TCPRoute", reviewStreamRoute],
+  ["TLSRoute", reviewStreamRoute],
+  ["ReferenceGrant", reviewGrant],
+  ["Gateway", reviewGateway],
+  ["ListenerSet", reviewListeners],
+  ["GatewayClass", reviewGatewayClass],
+  ["XBackend", reviewExternalHost],
+  ["ServicePolicy", reviewServicePolicy],
+  ["AccessPolicy", reviewAccess],
+  ["RateLimit", reviewRateLimit],
+  ["Fault", reviewFault],
+  ["Service", reviewService],
+  ["Secret", reviewData],
+  ["ConfigMap", reviewConfigMap],
 ]);
 
 /** Takes a new object that has passed `faultsOf`, or a stored object of any shape. */
 export function reviewOf(object: PolicyObject): readonly Finding[] {
-  return REVIEWS.get(object["kind"])?.(object) ?? [];
+  // Core kinds protect nothing, and Kubernetes keeps adding fields to them.
+  const severity = object["apiVersion"] === "v1" ? "warning" : "error";
+  return [
+    ...strictFaultsOf(object).map((fault): Finding => ({ ...fault, severity })),
+    ...(REVIEWS.get(object["kind"])?.({ path: [], value: object }) ?? []),
+  ];
 }

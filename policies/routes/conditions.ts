@@ -11,15 +11,11 @@ export interface Condition {
   readonly pattern: Pattern | undefined;
 }
 
-/** Header names are case-insensitive, and only the first entry for each name applies. */
+/** Header names are case-insensitive. If a stored object has a name twice, both entries apply. */
 export function headerConditions(specs: readonly ConditionSpec[] = []): readonly Condition[] {
-  const seen = new Set<string>();
-  return specs.flatMap((spec) => {
-    const name = spec.name.toLowerCase();
-    if (seen.has(name)) return [];
-    seen.add(name);
-    return [conditionOf(name, { ...spec, value: fieldText(spec.value) })];
-  });
+  return specs.map((spec) =>
+    conditionOf(spec.name.toLowerCase(), { ...spec, value: fieldText(spec.value) }),
+  );
 }
 
 export function queryConditions(specs: readonly ConditionSpec[] = []): readonly Condition[] {

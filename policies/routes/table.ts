@@ -10,6 +10,7 @@ import type {
 } from "../../core/router/routing.ts";
 import type { Random } from "../../core/seams.ts";
 import { backendOf, type ResolveBackend } from "./backends.ts";
+import { matchesInForce } from "./blank-matches.ts";
 import type { Condition } from "./conditions.ts";
 import {
   compareGrpcMatches,
@@ -205,15 +206,11 @@ function httpTable(
   random: Random,
   resolverOf: ResolverOf = inMesh,
 ): RuleTable {
-  const ranked = competitors<HttpRuleSpec, HttpMatch>(
-    routes,
-    random,
-    resolverOf,
-    ({ matches = [] }) =>
-      (matches.length === 0 ? [{}] : matches).map((spec) => {
-        const match = readHttpMatch(spec);
-        return { match, prefix: match.path };
-      }),
+  const ranked = competitors<HttpRuleSpec, HttpMatch>(routes, random, resolverOf, ({ matches }) =>
+    matchesInForce(matches).map((spec) => {
+      const match = readHttpMatch(spec);
+      return { match, prefix: match.path };
+    }),
   ).sort((one, other) => compareHttpMatches(one.match, other.match));
   return new MatchTable(ranked, new HttpMatches(ranked.map(({ match }) => match)), {
     reason: reasonOf,
@@ -226,14 +223,10 @@ function grpcTable(
   random: Random,
   resolverOf: ResolverOf = inMesh,
 ): RuleTable {
-  const ranked = competitors<GrpcRuleSpec, GrpcMatch>(
-    routes,
-    random,
-    resolverOf,
-    ({ matches = [] }) =>
-      (matches.length === 0 ? [{}] : matches).map((spec) => {
-        return { match: readGrpcMatch(spec), prefix: "" };
-      }),
+  const ranked = competitors<GrpcRuleSpec, GrpcMatch>(routes, random, resolverOf, ({ matches }) =>
+    matchesInForce(matches).map((spec) => {
+      return { match: readGrpcMatch(spec), prefix: "" };
+    }),
   ).sort((one, other) => compareGrpcMatches(one.match, other.match));
   return new MatchTable(ranked, new GrpcMatches(ranked.map(({ match }) => match)), {
     reason: reasonOfGrpc,

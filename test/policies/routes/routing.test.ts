@@ -144,6 +144,12 @@ function naiveMatcher(specs: readonly HttpMatchSpec[]): (asked: RoutedRequest) =
   };
 }
 
+/** An empty list or match is refused, so the same conditions are written without them. */
+function withoutBlanks(match: object): object {
+  const fields = Object.entries(match).filter(([, value]) => value.length !== 0);
+  return fields.length === 0 ? at("/") : Object.fromEntries(fields);
+}
+
 it("finds the same rule as the published definition", () => {
   const segments = fc.array(fc.constantFrom("a", "b", "ab", "A"), { maxLength: 4 });
   const path = segments.map((parts) => `/${parts.join("/")}`);
@@ -160,21 +166,23 @@ it("finds the same rule as the published definition", () => {
       return [{ type, name: first.name, value: "[12]" }, ...rest];
     });
   const pattern = fc.constantFrom("/a.*", "/(a|b)/.+", "/[^/]*", ".*/ab");
-  const match = fc.record(
-    {
-      path: fc.oneof(
-        {
-          weight: 4,
-          arbitrary: fc.record({ type: fc.constantFrom("Exact", "PathPrefix"), value: path }),
-        },
-        { weight: 1, arbitrary: fc.record({ type: fc.constant(type), value: pattern }) },
-      ),
-      method: fc.constantFrom("GET", "POST"),
-      headers: loose(headers),
-      queryParams: loose(queryParams),
-    },
-    { requiredKeys: [] },
-  ) as fc.Arbitrary<HttpMatchSpec>;
+  const match = fc
+    .record(
+      {
+        path: fc.oneof(
+          {
+            weight: 4,
+            arbitrary: fc.record({ type: fc.constantFrom("Exact", "PathPrefix"), value: path }),
+          },
+          { weight: 1, arbitrary: fc.record({ type: fc.constant(type), value: pattern }) },
+        ),
+        method: fc.constantFrom("GET", "POST"),
+        headers: loose(headers),
+        queryParams: loose(queryParams),
+      },
+      { requiredKeys: [] },
+    )
+    .map(withoutBlanks) as fc.Arbitrary<HttpMatchSpec>;
   const some = <T>(value: fc.Arbitrary<T>, maxLength: number) =>
     fc.array(value, { minLength: 1, maxLength });
   let compared = 0;

@@ -1,6 +1,6 @@
 /** Selects fields of an object, whatever their types: stored objects may have any shape. */
 import { isRecord } from "../../core/trust/fields.ts";
-import { isAbsent, type Path } from "../documents/schema.ts";
+import { isAbsent, type Path } from "./schema.ts";
 
 export interface Field {
   readonly path: Path;
@@ -12,6 +12,15 @@ export function fieldsAt(value: unknown, pattern: string, path: Path = []): read
   let fields: readonly Field[] = [{ path, value }];
   for (const step of pattern.split(".")) fields = fields.flatMap((each) => childrenOf(each, step));
   return fields;
+}
+
+export function below({ value, path }: Field, pattern: string): readonly Field[] {
+  return fieldsAt(value, pattern, path);
+}
+
+/** Returns the first field that `pattern` selects. */
+export function valueAt(value: unknown, pattern: string): unknown {
+  return fieldsAt(value, pattern)[0]?.value;
 }
 
 function childrenOf({ path, value }: Field, step: string): readonly Field[] {

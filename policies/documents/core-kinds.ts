@@ -1,0 +1,47 @@
+/** What Grapevine knows of the core kinds of Kubernetes. */
+import { isRecord } from "../../core/trust/fields.ts";
+import { PORT } from "./references.ts";
+import { anything, isAbsent, labels, lenient, list, object, type Schema } from "./schema.ts";
+
+/** The only keys of these kinds that the mesh stores. */
+export const READ_KEYS: ReadonlyMap<string, readonly string[]> = new Map([
+  ["ConfigMap", ["ca.crt"]],
+  ["Secret", ["tls.crt", "tls.key"]],
+]);
+
+const PORTS = { max: 64 };
+
+function unchecked(...names: readonly string[]): Record<string, Schema> {
+  return Object.fromEntries(names.map((name) => [name, anything]));
+}
+
+const SERVICE_PORT = object({
+  port: PORT,
+  ...unchecked("name", "targetPort", "protocol", "appProtocol", "nodePort"),
+});
+
+const portNumbers = list((value, path, faults) => {
+  const port = isRecord(value) ? value["port"] : undefined;
+  if (port === undefined) faults.push({ path, message: "port is missing" });
+  else PORT(port, [...path, "port"], faults);
+}, PORTS);
+
+export const SERVICE = lenient(
+  object({
+    ports: list(SERVICE_PORT, PORTS),
+    selector: labels,
+    ...unchecked("type", "externalName", "externalIPs", "clusterIP", "clusterIPs"),
+    ...unchecked("ipFamilies", "ipFamilyPolicy", "sessionAffinity", "sessionAffinityConfig"),
+    ...unchecked("loadBalancerIP", "loadBalancerClass", "loadBalancerSourceRanges"),
+    ...unchecked("allocateLoadBalancerNodePorts", "healthCheckNodePort"),
+    ...unchecked("externalTrafficPolicy", "internalTrafficPolicy", "trafficDistribution"),
+    ...unchecked("publishNotReadyAddresses"),
+  }),
+  (value, path, faults) => {
+    if (isRecord(value) && !isAbsent(value["ports"])) {
+      portNumbers(value["ports"], [...path, "ports"], faults);
+    }
+  },
+);
+
+export const NAMESPACE_SPEC = lenient(object(unchecked("finalizers")));

@@ -1,0 +1,26 @@
+/** The label selectors by which Gateways choose namespaces. */
+import { choice, labels, list, object, type Rule, text } from "./schema.ts";
+
+const valuesFitOperator: Rule = ({ operator, values }, blame) => {
+  const hasValues = Array.isArray(values) && values.length > 0;
+  const needsValues = operator === "In" || operator === "NotIn";
+  if (needsValues && !hasValues) blame(`needs values, which the operator ${operator} compares`);
+  if (hasValues && !needsValues) {
+    blame(`do not belong to the operator ${operator}; use In or NotIn`, "values");
+  }
+};
+
+const EXPRESSION = object(
+  {
+    key: text("the name of a label", /^\S+$/, 317),
+    operator: choice("In", "NotIn", "Exists", "DoesNotExist"),
+    values: list(text("the value of a label", /^/, 253), { max: 1_024 }),
+  },
+  ["key", "operator"],
+  valuesFitOperator,
+);
+
+export const LABEL_SELECTOR = object({
+  matchLabels: labels,
+  matchExpressions: list(EXPRESSION, { max: 1_024 }),
+});
