@@ -1,10 +1,11 @@
-/** A real Prometheus that scrapes agents and evaluates the shipped alerts, with minutes shortened to seconds. */
+/** A real Prometheus that scrapes agents or receives their OTLP, and evaluates the shipped alerts, with minutes shortened to seconds. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { findProgram } from "../programs/programs.ts";
 
 const ALERTS = fileURLToPath(new URL("../../telemetry/alerts.yaml", import.meta.url));
 
@@ -22,16 +23,18 @@ export class Prometheus {
     this.#process = process;
   }
 
-  /** `targets`: the admin addresses of agents. */
-  static async start(folder: string, targets: readonly string[]): Promise<Prometheus> {
+  /** `targets`: the admin addresses of agents, unless they send their metrics. */
+  static async start(folder: string, targets: readonly string[] | "otlp"): Promise<Prometheus> {
     const rules = readFileSync(ALERTS, "utf8")
       .replaceAll(/for: \d+m/g, "for: 1s")
-      .replaceAll("[5m]", "[10s]");
+      .replaceAll("[5m]", "[10s]")
+      .replaceAll("[2m]", "[4s]");
     writeFileSync(join(folder, "alerts.yaml"), rules);
     const config = {
       global: { scrape_interval: "1s", evaluation_interval: "1s" },
       rule_files: ["alerts.yaml"],
-      scrape_configs: [{ job_name: "grapevine", static_configs: [{ targets }] }],
+      scrape_configs:
+        targets === "otlp" ? [] : [{ job_name: "grapevine", static_configs: [{ targets }] }],
     };
     // JSON is YAML.
     writeFileSync(join(folder, "prometheus.yaml"), JSON.stringify(config));
@@ -41,7 +44,19 @@ export class Prometheus {
       `--storage.tsdb.path=${join(folder, "prometheus")}`,
       `--web.listen-address=${address}`,
     ];
-    return new Prometheus(`http://${address}`, spawn("prometheus", args, { stdio: "ignore" }));
+    if (targets === "otlp") args.push("--web.enable-otlp-receiver");
+    const program = findProgram(targets === "otlp" ? "prometheus3" : "prometheus") ?? "prometheus";
+    return new Prometheus(`http://${address}`, spawn(program, args, { stdio: "ignore" }));
+  }
+
+  get otlpUrl(): string {
+    return `${this.#base}/api/v1/otlp/v1/metrics`;
+  }
+
+  /** Of all metrics that it has stored. */
+  async names(): Promise<string[]> {
+    const response = await fetch(`${this.#base}/api/v1/label/__name__/values`);
+    return ((await response.json()) as { data: string[] }).data;
   }
 
   /** The names of the alerts that fire; none while it starts. */

@@ -1,8 +1,10 @@
 /**
  * Installs the programs that tests need and that are missing, where apt-get and the rights for it
- * exist. It never fails: tests leave out what they cannot run, and say so.
+ * exist. It never fails: tests leave out what they cannot run, and say so. With --build, it also builds
+ * the one that Debian lacks.
  */
 import { spawnSync } from "node:child_process";
+import { buildPrometheus } from "./build-prometheus.ts";
 import { findProgram, PROGRAMS, packagesOf } from "./programs.ts";
 
 const ENVIRONMENT = [
@@ -27,3 +29,4 @@ if (packages.length > 0) {
     for (const name of packages) aptGet(...install, name);
   }
 }
+if (process.argv.includes("--build") && findProgram("prometheus3") === undefined) buildPrometheus();

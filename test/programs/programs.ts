@@ -4,6 +4,7 @@
  */
 import { accessSync, constants, readdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
+import { fileURLToPath } from "node:url";
 
 const PACKAGES = {
   curl: "curl",
@@ -18,8 +19,12 @@ const PACKAGES = {
   mmdebstrap: "mmdebstrap",
   "systemd-nspawn": "systemd-container",
 } as const;
-export type Program = keyof typeof PACKAGES;
-export const PROGRAMS = Object.keys(PACKAGES) as readonly Program[];
+export type PackagedProgram = keyof typeof PACKAGES;
+export const PROGRAMS = Object.keys(PACKAGES) as readonly PackagedProgram[];
+/** Debian has no prometheus3; `npm run system` builds it. */
+export type Program = PackagedProgram | "prometheus3";
+/** The folder of the programs that are built. */
+export const BUILT = fileURLToPath(new URL("../../node_modules/.cache/programs", import.meta.url));
 
 /** Names of the same program in other distributions. */
 const ALIASES: Partial<Record<Program, readonly string[]>> = {
@@ -33,7 +38,13 @@ export const MISSED = "GRAPEVINE_TEST_MISSED_PROGRAMS";
 /** The path of an installed program, the newest if there are several; undefined if there is none. */
 export function findProgram(program: Program): string | undefined {
   const path = (process.env["PATH"] ?? "").split(delimiter);
-  const folders = [...path, "/usr/sbin", "/sbin", ...(program === "postgres" ? postgresql() : [])];
+  const folders = [
+    ...path,
+    "/usr/sbin",
+    "/sbin",
+    BUILT,
+    ...(program === "postgres" ? postgresql() : []),
+  ];
   const names = [program, ...(ALIASES[program] ?? [])];
   return names
     .flatMap((name) => folders.map((folder) => join(folder, name)))
@@ -49,7 +60,7 @@ export function isMissing(...programs: readonly Program[]): boolean {
 }
 
 /** Without duplicates, in the order of the list. */
-export function packagesOf(programs: readonly Program[]): readonly string[] {
+export function packagesOf(programs: readonly PackagedProgram[]): readonly string[] {
   return [...new Set(programs.map((program) => PACKAGES[program]))];
 }
 

@@ -10,7 +10,10 @@ export function setup(): () => void {
   process.env[MISSED] = folder;
   return () => {
     for (const program of readdirSync(folder) as Program[]) {
-      const remedy = `apt-get install ${packagesOf([program]).join(" ")}`;
+      const remedy =
+        program === "prometheus3"
+          ? "npm run system, which needs Go"
+          : `apt-get install ${packagesOf([program]).join(" ")}`;
       process.stdout.write(`NOT TESTED: ${program} is missing; install it with: ${remedy}\n`);
     }
     rmSync(folder, { recursive: true, force: true });
