@@ -5,6 +5,8 @@
  * shutting down.
  */
 
+import { existsSync } from "node:fs";
+import { basename } from "node:path";
 import type { NodeStatus } from "../../agent/api/node.ts";
 import type { AgentClient } from "../../agent/client/agent-client.ts";
 import { GrapevineError } from "../../core/errors.ts";
@@ -13,7 +15,9 @@ import { type Call, type Command, usageError } from "../command.ts";
 import { Lease } from "../lease.ts";
 import { print } from "../output.ts";
 import { type RunResult, runProgram } from "../program.ts";
+import { type Environment, javaOptions, proxyVariables } from "../proxy-variables.ts";
 import { REGISTRATION_FLAGS, readInstanceId, readRegistrationBody } from "../registration-flags.ts";
+import { openRelay } from "../relay.ts";
 import { readServiceName, shortName } from "../service-names.ts";
 import { addWorkload } from "../workloads.ts";
 
@@ -27,7 +31,7 @@ export const command: Command = {
   path: ["run"],
   summary: "run a program as an instance of a service, or only as a workload",
   details:
-    "Registers the instance, runs the program with http_proxy set to the agent's proxy, forwards " +
+    "Registers the instance, runs the program with its proxy variables set to the agent's proxy, forwards " +
     "signals, removes the registration when the program ends, and exits with its exit code. " +
     "Without --check, the port is checked every second, so no request arrives before the program " +
     "listens. Services that the program calls identify it as the workload given with --as, or " +
@@ -41,6 +45,11 @@ export const command: Command = {
       kind: "one",
       placeholder: "WORKLOAD",
       summary: "workload identity of the program when it calls services: [NAMESPACE/]NAME",
+    },
+    {
+      name: "relay",
+      kind: "switch",
+      summary: "add the workload's password for a program that sends none to its proxy",
     },
   ],
   examples: [
@@ -68,9 +77,20 @@ async function run(call: Call): Promise<number> {
   try {
     const hasProxy = addresses.proxy !== "off";
     const own = hasProxy ? await proxyOf(agent, workload, as !== undefined) : undefined;
+    const warn = (text: string) => terminal.err(`grapevine: ${text}\n`);
+    const canRelay = own !== undefined && process.platform === "linux";
+    using relay = canRelay ? await openRelay(own, warn) : undefined;
+    const isRelayed = values.has("relay") || isDotnet(program);
+    if (values.has("relay") && relay === undefined)
+      warn("--relay has no effect without Linux, a proxy and a workload identity");
     result = await runProgram(program, {
       env: programEnvironment(terminal.env, {
-        proxy: own ?? (hasProxy ? `http://${addresses.proxy}` : "off"),
+        proxy:
+          (isRelayed ? relay?.url : undefined) ??
+          own ??
+          (hasProxy ? `http://${addresses.proxy}` : "off"),
+        relay: relay?.url,
+        program,
         socket: agent.socket,
         service: service && `${service.namespace}/${service.name}`,
         instance: lease?.instance,
@@ -90,6 +110,11 @@ async function run(call: Call): Promise<number> {
     print(call, { ...registered, ...result }, () => "");
   }
   return result.exitCode;
+}
+
+/** The runtime itself, or an executable that it has built. .NET sends credentials only when it is asked for them. */
+function isDotnet([file = ""]: readonly string[]): boolean {
+  return basename(file) === "dotnet" || existsSync(`${file}.runtimeconfig.json`);
 }
 
 function register({ values, terminal }: Call, agent: AgentClient, service: ServiceName) {
@@ -120,6 +145,9 @@ async function proxyOf(
 interface ProgramFacts {
   /** The address of the proxy, with the credentials of the program; "off" without one. */
   readonly proxy: string;
+  /** The URL that needs no credentials to lead there as the workload. */
+  readonly relay?: string | undefined;
+  readonly program?: readonly string[];
   readonly socket: string;
   /** Undefined if nothing is registered. */
   readonly service: string | undefined;
@@ -128,12 +156,10 @@ interface ProgramFacts {
   readonly workload: string;
 }
 
-type Environment = Readonly<Record<string, string | undefined>>;
-
 /** Environment variables that make unmodified programs use the agent's proxy. */
 export function programEnvironment(
   env: Environment,
-  { proxy, socket, service, instance, workload }: ProgramFacts,
+  { proxy, relay = proxy, program = [], socket, service, instance, workload }: ProgramFacts,
 ): Record<string, string | undefined> {
   const own = {
     ...env,
@@ -141,20 +167,10 @@ export function programEnvironment(
     GRAPEVINE_WORKLOAD: workload,
     ...(service === undefined ? {} : { GRAPEVINE_SERVICE: service, GRAPEVINE_INSTANCE: instance }),
   };
-  return proxy === "off" ? own : { ...own, ...proxyVariables(env, proxy) };
-}
-
-/** `proxy`: its URL. */
-export function proxyVariables(env: Environment, proxy: string): Record<string, string> {
-  const direct = new Set((env["no_proxy"] ?? env["NO_PROXY"] ?? "").split(",").filter(Boolean));
-  for (const host of ["localhost", "127.0.0.1", "::1"]) direct.add(host);
-  const noProxy = [...direct].join(",");
+  if (proxy === "off") return own;
   return {
-    http_proxy: proxy,
-    HTTP_PROXY: proxy,
-    no_proxy: noProxy,
-    NO_PROXY: noProxy,
-    // Node's own HTTP clients read http_proxy only if this is set.
-    NODE_USE_ENV_PROXY: env["NODE_USE_ENV_PROXY"] ?? "1",
+    ...own,
+    ...proxyVariables(env, proxy),
+    JAVA_TOOL_OPTIONS: javaOptions(env, relay, program),
   };
 }

@@ -4,9 +4,9 @@ import { GrapevineError } from "../../core/errors.ts";
 import { type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
+import { proxyVariables } from "../proxy-variables.ts";
 import { readServiceName } from "../service-names.ts";
 import { addWorkload } from "../workloads.ts";
-import { proxyVariables } from "./run.ts";
 
 const UID = /^\d{1,10}$/;
 

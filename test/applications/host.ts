@@ -15,6 +15,8 @@ import { startGreeter, startPostgres, startRedis, UNUSED } from "./services.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const CLI = join(ROOT, "cli/grapevine.js");
+/** It requires grpc-go. */
+export const GO_MODULE = join(ROOT, "test/conformance/gateway-api");
 /** No program listens at this address, so every query fails immediately. */
 const NO_SERVERS = "nameserver 127.255.255.253\n";
 /** Go compiles its standard library for the first program. */
@@ -45,6 +47,13 @@ export function lacksProgram({ name }: Client): boolean {
   return isMissing(...(NEEDS[name] ?? []));
 }
 
+/** "yes" or "no", as in the table. Under `grapevine run`, a service must also know who has called. */
+export function outcomeOf(printed: string, way: Way): string {
+  if (!/hello from (?:orders|db|cache|greeter)/.test(printed)) return "no";
+  const isKnown = printed.includes("/ns/default/sa/caller");
+  return way !== "grapevine run" || isKnown ? "yes" : "without its identity";
+}
+
 export class ApplicationHost implements AsyncDisposable {
   readonly #fleet = new Fleet();
   readonly #resources = new AsyncDisposableStack();
@@ -72,8 +81,11 @@ export class ApplicationHost implements AsyncDisposable {
     const folder = join(this.#fleet.directory, "clients");
     const path = join(folder, file);
     writeFileSync(path, way === "forward" ? this.#throughForwards(code) : code);
+    if (code.includes("google.golang.org/grpc")) command.splice(1, 0, "-C", GO_MODULE);
     const resolver = (way === "name" ? this.#named : this.#nameless) as PrivateResolver;
     const asInstance = ["run", "caller", "--port", "1", "--socket", agent.socket, "--"];
+    // The script that builds a C# program hides from `grapevine run` that it is one.
+    if (language === "csharp") asInstance.splice(1, 0, "--relay");
     const within = way === "grapevine run" ? [process.execPath, CLI, ...asInstance] : [];
     const proxy = { http_proxy: `http://${agent.proxy}`, NODE_USE_ENV_PROXY: "1" };
     return await output([...resolver.within, ...within, ...command, path], {
@@ -121,7 +133,9 @@ export class ApplicationHost implements AsyncDisposable {
   /** Starts the services and registers them with the agent. */
   async #offer(agent: AgentProcess): Promise<void> {
     const { directory } = this.#fleet;
-    const http = await this.#fleet.server((_, response) => response.end("hello from orders"));
+    const http = await this.#fleet.server(({ headers }, response) =>
+      response.end(`hello from orders to ${headers["grapevine-caller"]}`),
+    );
     const [db, cache, greeter] = await Promise.all([
       isMissing("postgres") ? UNUSED : startPostgres(),
       isMissing("redis-server", "redis-cli") ? UNUSED : startRedis(directory),

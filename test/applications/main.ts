@@ -8,12 +8,13 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { type Client, readClients, WAYS } from "./document.ts";
-import { ApplicationHost, lacksProgram } from "./host.ts";
+import { ApplicationHost, GO_MODULE, lacksProgram, outcomeOf } from "./host.ts";
 import { CAN_HAVE_PRIVATE_RESOLVER } from "./private-resolver.ts";
 
 const PYTHON_PACKAGES = ["requests", "httpx", "aiohttp"];
-const GREETING = /hello from (?:orders|db|cache|greeter)/;
+const JAVA_PROJECT = fileURLToPath(new URL("pom.xml", import.meta.url));
 /** The command that prints the version of each language. */
 const VERSIONS: Readonly<Record<string, readonly string[]>> = {
   python: ["python3", "--version"],
@@ -25,6 +26,17 @@ const VERSIONS: Readonly<Record<string, readonly string[]>> = {
 function isInstalled(client: Client): boolean {
   const [program, ...args] = VERSIONS[client.language] ?? ["true"];
   return !lacksProgram(client) && spawnSync(program ?? "", args).status === 0;
+}
+
+/** Downloads the modules and archives of gRPC, while names can still be resolved. False if that fails. */
+function fetchLibraries({ name }: Client, folder: string): boolean {
+  const copy = ["dependency:copy-dependencies", `-DoutputDirectory=${folder}`];
+  const commands: Readonly<Record<string, readonly string[]>> = {
+    "grpc-go": ["go", "-C", GO_MODULE, "build", "google.golang.org/grpc"],
+    "grpc-java": ["mvn", "-q", "-B", "-f", JAVA_PROJECT, ...copy],
+  };
+  const [program = "true", ...args] = commands[name] ?? [];
+  return spawnSync(program, args, { stdio: "inherit" }).status === 0;
 }
 
 async function main(): Promise<number> {
@@ -41,13 +53,16 @@ async function main(): Promise<number> {
     const chosen = process.argv.slice(2);
     for (const client of readClients()) {
       if (chosen.length > 0 && !chosen.includes(client.name)) continue;
-      if (!isInstalled(client)) {
+      if (!isInstalled(client) || !fetchLibraries(client, packages)) {
         process.stdout.write(`${client.name}: not tested\n`);
         continue;
       }
       for (const way of WAYS) {
-        const printed = await host.run(client, way, { PYTHONPATH: packages });
-        const reached = GREETING.test(printed) ? "yes" : "no";
+        const printed = await host.run(client, way, {
+          PYTHONPATH: packages,
+          CLASSPATH: `${packages}/*`,
+        });
+        const reached = outcomeOf(printed, way);
         const isRight = reached === client.promised[way];
         if (!isRight) failures += 1;
         const found = isRight ? "" : `, not ${client.promised[way]}:\n${printed}`;

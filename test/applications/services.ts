@@ -4,7 +4,7 @@ import { chownSync, mkdtempSync, rmSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { Server, ServerCredentials } from "@grpc/grpc-js";
+import { Server, ServerCredentials, type ServerUnaryCall } from "@grpc/grpc-js";
 import { findProgram } from "../programs/programs.ts";
 
 const START_MS_MAX = 20_000;
@@ -64,7 +64,7 @@ export async function startRedis(folder: string): Promise<Service> {
   return service;
 }
 
-/** Answers /Greeter/Greet with the received text and its name. */
+/** Answers /Greeter/Greet with the received text, its name and that of the caller. */
 export async function startGreeter(): Promise<Service> {
   const server = new Server();
   const greet = {
@@ -80,9 +80,9 @@ export async function startGreeter(): Promise<Service> {
     { greet },
     {
       greet: (
-        { request }: { readonly request: string },
+        { request, metadata }: ServerUnaryCall<string, string>,
         answer: (error: null, text: string) => void,
-      ) => answer(null, `${request} from greeter`),
+      ) => answer(null, `${request} from greeter to ${metadata.get("grapevine-caller")}`),
     },
   );
   const port = await new Promise<number>((resolve, reject) => {

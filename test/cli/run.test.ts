@@ -157,6 +157,28 @@ describe("the environment of the program", () => {
     });
   });
 
+  it.each([
+    [{}, "http://127.0.0.1:1"],
+    [{ https_proxy: "http://default.other:x@127.0.0.1:1" }, "http://127.0.0.1:1"],
+    [{ https_proxy: "http://company:3128" }, "http://company:3128"],
+    [{ https_proxy: "" }, ""],
+  ])("with %j has the https_proxy %j, which grpc-go reads", (env, expected) => {
+    expect(programEnvironment(env, facts)["https_proxy"]).toBe(expected);
+  });
+
+  it("leads Java to the relay, but keeps its options and a proxy of its own", () => {
+    const env = { JAVA_TOOL_OPTIONS: "-Xmx1g", no_proxy: ".a.example,10.0.0.0/8" };
+    const java = {
+      ...facts,
+      relay: "http://127.0.0.1:2",
+      program: ["java", "-Dhttps.proxyHost=c"],
+    };
+    expect(programEnvironment(env, java)["JAVA_TOOL_OPTIONS"]).toBe(
+      "-Xmx1g -Dhttp.proxyHost=127.0.0.1 -Dhttp.proxyPort=2 " +
+        "-Dhttp.nonProxyHosts=a.example|*.a.example|localhost|127.*|[::1]",
+    );
+  });
+
   it("is unchanged if the proxy is off", () => {
     const env = programEnvironment({ http_proxy: "http://x" }, { ...facts, proxy: "off" });
     expect(env).toMatchObject({ http_proxy: "http://x", GRAPEVINE_INSTANCE: "i" });

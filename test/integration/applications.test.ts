@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { readClients, WAYS } from "../applications/document.ts";
-import { ApplicationHost, lacksProgram } from "../applications/host.ts";
+import { ApplicationHost, lacksProgram, outcomeOf } from "../applications/host.ts";
 import { CAN_HAVE_PRIVATE_RESOLVER } from "../applications/private-resolver.ts";
 
 const QUICK = new Set(["curl", "Node", "psql", "redis-cli", "gRPC"]);
@@ -25,7 +25,7 @@ describe.runIf(CAN_HAVE_PRIVATE_RESOLVER)("an unmodified client on another agent
     it.skipIf(lacksProgram(client))(`${client.name} reaches its service as promised`, async () => {
       for (const way of WAYS) {
         const printed = await host.run(client, way);
-        const reached = /hello from (?:orders|db|cache|greeter)/.test(printed) ? "yes" : "no";
+        const reached = outcomeOf(printed, way);
         expect([way, reached, printed]).toEqual([way, client.promised[way], printed]);
       }
     });

@@ -1,0 +1,19 @@
+<!-- The libraries of the grpc-java snippet in docs/applications.md. -->
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>dev.grapevine</groupId>
+  <artifactId>applications</artifactId>
+  <version>1</version>
+  <dependencies>
+    <dependency>
+      <groupId>io.grpc</groupId>
+      <artifactId>grpc-netty-shaded</artifactId>
+      <version>1.85.1</version>
+    </dependency>
+    <dependency>
+      <groupId>io.grpc</groupId>
+      <artifactId>grpc-stub</artifactId>
+      <version>1.85.1</version>
+    </dependency>
+  </dependencies>
+</project>
