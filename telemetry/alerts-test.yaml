@@ -122,3 +122,27 @@ tests:
         exp_alerts:
           - exp_labels: { severity: inform, job: grapevine, instance: b }
             exp_annotations: { summary: 'the agent at b does not answer' }
+  # Failed gRPC calls count alone (orders) and with 5xx (stock); NOT_FOUND (users) does not.
+  - interval: 15s
+    input_series:
+      - { series: 'grapevine_requests_total{service="default/orders",code_class="2xx"}', values: '0+100x80' }
+      - { series: 'grapevine_grpc_failures_total{source="clients",service="default/orders"}', values: '0x20 0+100x60' }
+      - { series: 'grapevine_requests_total{service="default/stock",code_class="2xx"}', values: '0+96x80' }
+      - { series: 'grapevine_requests_total{service="default/stock",code_class="5xx"}', values: '0+4x80' }
+      - { series: 'grapevine_grpc_failures_total{source="clients",service="default/stock"}', values: '0x20 0+4x60' }
+      - { series: 'grapevine_requests_total{service="default/users",code_class="2xx"}', values: '0+100x80' }
+      - { series: 'grapevine_grpc_requests_total{service="default/users",grpc_code="NOT_FOUND"}', values: '0+100x80' }
+      - { series: 'grapevine_grpc_failures_total{source="clients",service="default/users"}', values: '0x80' }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: GrapevineServiceFailing }
+      - eval_time: 15m
+        alertname: GrapevineServiceFailing
+        exp_alerts:
+          - exp_labels: { severity: page, service: default/orders }
+            exp_annotations:
+              summary: 'default/orders fails 100% of its requests'
+              description: 'grapevine status names the instance and the remedy'
+          - exp_labels: { severity: page, service: default/stock }
+            exp_annotations:
+              summary: 'default/stock fails 8% of its requests'
+              description: 'grapevine status names the instance and the remedy'

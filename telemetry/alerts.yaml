@@ -7,8 +7,11 @@ groups:
       - record: service:grapevine_requests:rate5m
         expr: sum by (service) (rate(grapevine_requests_total[5m]))
       - record: service:grapevine_errors:ratio5m
+        # A gRPC call that fails usually has the HTTP status 200. No request is in both terms.
         expr: |
-          sum by (service) (rate(grapevine_requests_total{code_class="5xx"}[5m]))
+          sum by (service) (
+            rate(grapevine_requests_total{code_class="5xx"}[5m]) or rate(grapevine_grpc_failures_total[5m])
+          )
             / (service:grapevine_requests:rate5m > 0)
 
       - alert: GrapevineServiceFailing

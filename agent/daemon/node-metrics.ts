@@ -27,6 +27,7 @@ export function measureNode(
 function meshSources(node: MeshNode<LocalInstance>, data: DataState, planes: Planes): MeshSources {
   return {
     view: () => node.view(),
+    backendsOf: (service) => node.routing.backendsOf(service),
     inFlight: () => {
       const counts = new Map<string, number>();
       for (const { service, inFlight } of data.requests().targets) {

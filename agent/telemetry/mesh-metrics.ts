@@ -3,8 +3,8 @@
  * scrape, so changes between scrapes cost nothing.
  */
 import type { BreakerState } from "../../core/router/policy.ts";
-import type { MemberState } from "../../core/types.ts";
-import type { MeshView } from "../../core/view.ts";
+import type { MemberState, ServiceKey } from "../../core/types.ts";
+import type { MeshView, ServiceView } from "../../core/view.ts";
 import type { MetricsRegistry } from "./metrics.ts";
 
 const MEMBER_STATES: readonly MemberState[] = ["alive", "suspect", "dead", "left"];
@@ -12,6 +12,8 @@ const BREAKER_STATES: readonly BreakerState[] = ["closed", "half-open", "open"];
 
 export interface MeshSources {
   view(): MeshView;
+  /** The services to which the routes of this one send its requests. */
+  backendsOf(service: ServiceKey): readonly ServiceKey[];
   /** Requests in flight, by "namespace/name" or "outside". */
   inFlight(): Iterable<{ readonly service: string; readonly count: number }>;
   /** The states of this agent's breakers. */
@@ -93,6 +95,8 @@ function gaugeServices(registry: MetricsRegistry, sources: MeshSources): void {
     instances.clear();
     let clashes = 0;
     for (const service of view.services.values()) {
+      // A count of 0 would raise an alert, although nothing is missing.
+      if (needsNoInstance(service, sources)) continue;
       const counts = { passing: 0, failing: 0, maintenance: 0 };
       for (const instance of service.instances) {
         counts[instance.health] += 1;
@@ -106,6 +110,14 @@ function gaugeServices(registry: MetricsRegistry, sources: MeshSources): void {
     }
     conflicts.set(clashes);
   });
+}
+
+/** A route's parent stays registered for as long as a host that offered it is remembered. */
+function needsNoInstance(service: ServiceView, sources: MeshSources): boolean {
+  if (service.instances.length > 0) return false;
+  if (service.isUnregistered === true) return true;
+  const backends = sources.backendsOf(service.key);
+  return backends.length > 0 && !backends.includes(service.key);
 }
 
 function gaugeTraffic(registry: MetricsRegistry, sources: MeshSources): void {

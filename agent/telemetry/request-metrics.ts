@@ -4,8 +4,10 @@
  * clients cannot create arbitrary series.
  */
 import type { LocalInstance } from "../../core/ends/gate.ts";
+import { GRPC_EVIDENCE } from "../../core/grpc-codes.ts";
 import type { DecisionRecord } from "../../core/record.ts";
 import type { Recorded } from "../../core/records.ts";
+import { createGrpcMetrics } from "./grpc-metrics.ts";
 import type { Counter, Histogram, MetricsRegistry } from "./metrics.ts";
 import { SERIES_PER_FAMILY_MAX } from "./metrics.ts";
 
@@ -30,6 +32,7 @@ export function createRequestMetrics(registry: MetricsRegistry): RequestMetrics 
   const families = defineFamilies(registry);
   const { requests, duration, head, connections, attempts, retries, refused, sent, received } =
     families;
+  const countGrpcCall = createGrpcMetrics(registry);
   /** Cached per kind and service; cleared when full. */
   const caches = { http: new Map<string, Handles>(), tcp: new Map<string, Handles>() };
   const handlesOf = (service: string, kind: DecisionRecord["kind"]): Handles => {
@@ -59,6 +62,7 @@ export function createRequestMetrics(registry: MetricsRegistry): RequestMetrics 
         handles.byClass[hundred] ??= requests.with(service, codeClass(status), outcome, "");
         handles.byClass[hundred].increment();
       } else requests.with(service, codeClass(status), outcome, error ?? "").increment();
+      if (record.grpcStatus !== null) countGrpcCall(service, record, record.grpcStatus);
       handles.duration.observe(record.durationMs / 1_000);
       if (headMs !== null) handles.head?.observe(headMs / 1_000);
       for (const attempt of record.attempts) {
@@ -161,23 +165,42 @@ export function createCallMetrics(registry: MetricsRegistry): (recorded: Recorde
     "service",
     "code_class",
   );
-  const bound = new Map<string, Map<string, Counter[]>>();
+  const grpcFailures = registry.counter(
+    "grapevine_grpc_failures_total",
+    "gRPC calls whose status blames the server, except those that are counted as 5xx.",
+    "source",
+    "service",
+  );
+  /** By source and service; each level is cleared when full. */
+  const bound = new Map<string, Map<string, CallHandles>>();
   return ({ from, record }) => {
     const service = serviceLabel(record);
     let ofSource = bound.get(from);
     if (ofSource === undefined || ofSource.size >= SERIES_PER_FAMILY_MAX) {
+      if (bound.size >= SERIES_PER_FAMILY_MAX) bound.clear();
       ofSource = new Map();
       bound.set(from, ofSource);
     }
-    let byClass = ofSource.get(service);
-    if (byClass === undefined) {
-      byClass = [];
-      ofSource.set(service, byClass);
+    let handles = ofSource.get(service);
+    if (handles === undefined) {
+      handles = { byClass: [], grpcFailures: undefined };
+      ofSource.set(service, handles);
     }
-    const hundred = Math.floor(record.status / 100);
-    byClass[hundred] ??= calls.with(from, service, codeClass(record.status));
-    byClass[hundred].increment();
+    const { status, grpcStatus } = record;
+    const hundred = Math.floor(status / 100);
+    handles.byClass[hundred] ??= calls.with(from, service, codeClass(status));
+    handles.byClass[hundred].increment();
+    if (grpcStatus === null) return;
+    // The series begins at 0 with the first call, so that a rate includes the first failure.
+    handles.grpcFailures ??= grpcFailures.with(from, service);
+    handles.grpcFailures.increment(status < 500 && GRPC_EVIDENCE.has(grpcStatus) ? 1 : 0);
   };
+}
+
+interface CallHandles {
+  readonly byClass: Counter[];
+  /** Undefined until the first gRPC call. */
+  grpcFailures: Counter | undefined;
 }
 
 /**

@@ -158,6 +158,7 @@ describe("the agent's metrics", () => {
       registry,
       {
         view: () => view,
+        backendsOf: () => [],
         inFlight: () => [{ service: "default/web", count: 3 }],
         breakers: () => [
           { service: "default/web", state: "closed" },
