@@ -20,7 +20,7 @@ import { nodesOf } from "./nodes.ts";
 import { type JudgedService, judgeServices } from "./services.ts";
 import type { Surroundings } from "./surroundings.ts";
 import type { EdgeSum } from "./tally.ts";
-import { judge } from "./verdict.ts";
+import { findAll, judge } from "./verdict.ts";
 
 /** Buckets in a point of the small charts. */
 const TREND_STEP = 5;
@@ -149,7 +149,7 @@ export class Answers {
   /** What concerns the service itself, the one whose errors it passes on, or a node on which it runs. */
   #findingsOf(key: string, { instances, passesOn }: JudgedService): Finding[] {
     const nodes = new Set(instances.map(({ agent }) => agent));
-    return this.verdict.findings.filter(
+    return findAll(this.#facts).filter(
       ({ service, node }) =>
         service === key ||
         (service !== null && service === passesOn) ||

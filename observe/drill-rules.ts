@@ -27,7 +27,9 @@ export const drillFindings: FindingsOf = (facts) =>
 export function blameDrill(finding: Finding, facts: Facts): Finding {
   const { rule, service } = finding;
   if (service === null || !SYMPTOMS.has(rule)) return finding;
-  const drill = activeDrills(facts).find(({ services }) => services.includes(service));
+  const routes = facts.tally.routes().filter(({ backend }) => backend === service);
+  const addressed = [service, ...routes.map(({ parent }) => parent)];
+  const drill = activeDrills(facts).find(({ services }) => services.some((each) => addressed.includes(each)));
   if (drill === undefined) return finding;
   const reason = `Fault ${drill.name} is the likely cause: ${drill.effect}.`;
   return { ...finding, reason, remedy: remedyOf(drill) };

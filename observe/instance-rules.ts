@@ -8,6 +8,7 @@ import {
   instanceName,
   listNames,
   plural,
+  shortService,
 } from "./format.ts";
 import { type JudgedInstance, type JudgedService, levelOf, medianOf } from "./services.ts";
 import { symptomsOf } from "./symptoms.ts";
@@ -36,7 +37,9 @@ function troubled(
   facts: Facts,
 ): Finding | undefined {
   if (instance.state === "failing" && !instance.isStarting) {
-    return failingCheck(service, instance, facts);
+    // The service that registered it reports its check.
+    const isSelected = (instance.registered?.service ?? service.key) !== service.key;
+    return isSelected ? undefined : failingCheck(service, instance, facts);
   }
   if (instance.state !== "passing") return undefined;
   if (instance.isFailing || (instance.brokenAt > 0 && service.passesOn === null)) {
@@ -52,6 +55,7 @@ function aboutOf(service: JudgedService, rule: Finding["rule"], { id }: JudgedIn
 function failing(service: JudgedService, instance: JudgedInstance, facts: Facts): Finding {
   const { signals, id, agent, brokenAt } = instance;
   const name = instanceName(service.key, id);
+  const own = instance.registered ?? { service: service.key, id };
   const share = formatShare(signals.errors);
   // Agents avoid it before its failures are counted, or because it does not answer in time.
   const isAvoided = !instance.isFailing && signals.errors < AVOIDED_ERRORS_MAX;
@@ -77,7 +81,7 @@ function failing(service: JudgedService, instance: JudgedInstance, facts: Facts)
     brief: isAvoided ? `${id}: avoided` : `${id}: ${share} errors`,
     reason: `${compare(others)}${differs(instance, others)} ${whole}${avoided}${symptomsOf(service, facts)}`,
     remedy: instance.hasStandIn
-      ? `On ${agent}: grapevine maintenance on ${service.name} --instance ${id}`
+      ? `On ${agent}: grapevine maintenance on ${shortService(own.service)} --instance ${own.id}`
       : `Read the log of ${service.name} on ${agent}. Keep it in service: no other instance can take its requests`,
   };
 }

@@ -159,7 +159,7 @@ function unretried({ key, name, sum }: JudgedService, facts: Facts): Finding | u
     level: "warning",
     title: `Failed requests to ${name} are no longer retried`,
     brief: "retry budget exhausted",
-    reason: `The retry budget, 20% of its requests, is exhausted: ${plural(sum.unretried, "request")} failed without a retry in the last ${facts.tally.seconds} s.`,
+    reason: `Its retry budget is exhausted: ${plural(sum.unretried, "request")} failed without a retry in the last ${facts.tally.seconds} s.`,
     remedy: `Fix the cause of the failures; the budget recovers on its own`,
   };
 }

@@ -20,6 +20,7 @@ const RARE_ERRORS = 0.01;
 
 export interface JudgedInstance extends InstanceRow {
   readonly isStarting: boolean;
+  readonly registered?: KnownInstance["registered"];
   /** How many agents have opened their breaker for it. */
   readonly brokenAt: number;
   /** It fails far more than the others. */

@@ -39,6 +39,8 @@ export interface KnownInstance {
   readonly state: InstanceState;
   readonly conflict: boolean;
   readonly isStarting: boolean;
+  /** Its service and id for commands, if a selector has added it to another service. */
+  readonly registered?: { readonly service: string; readonly id: string } | undefined;
 }
 
 export interface KnownService {
@@ -136,6 +138,7 @@ function instanceAt(
     weight: instance.weight,
     state,
     conflict: instance.conflict,
+    registered: instance.registered,
     isStarting: (at ?? nowMs) - startedAt < STARTING_MS,
   };
 }

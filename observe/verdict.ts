@@ -25,10 +25,15 @@ const RULES = [
   ...[reachFindings, refusalFindings, drillFindings],
 ];
 
-export function judge(facts: Facts): Verdict {
-  const found = RULES.flatMap((findingsOf) => findingsOf(facts))
+/** Every finding on its own, the most urgent first. The verdict combines those that are alike. */
+export function findAll(facts: Facts): readonly Finding[] {
+  return RULES.flatMap((findingsOf) => findingsOf(facts))
     .map((finding) => blameDrill(blameRoute(finding, facts), facts))
     .sort(compare);
+}
+
+export function judge(facts: Facts): Verdict {
+  const found = findAll(facts);
   const findings = combine(found).sort(compare);
   const level = findings[0]?.level ?? "ok";
   const clients = facts.services.find(({ kind }) => kind === "clients")?.signals;

@@ -149,6 +149,11 @@ export class DataNode<Instance extends LocalInstance> {
     return this.#routing;
   }
 
+  /** The current settings of all services. */
+  get serviceSettings(): SettingsTable {
+    return this.#serviceSettings;
+  }
+
   /** After `gate.drain`: no request from a peer is in progress, and the responses have arrived there. */
   get isInboundIdle(): boolean {
     return this.#isInboundIdle && this.links.confirmDelivery();

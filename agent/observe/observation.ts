@@ -3,7 +3,7 @@
 import type { LocalInstance } from "../../core/ends/gate.ts";
 import type { Recorded } from "../../core/records.ts";
 import { readKeptCertificate } from "../../core/trust/certificate.ts";
-import type { NodeId } from "../../core/types.ts";
+import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
 import { isReported } from "../../observe/changes.ts";
 import { History } from "../../observe/history.ts";
@@ -69,9 +69,9 @@ function portsOfInstances({ services, self }: MeshView): ReadonlyMap<number, str
   const ports = new Map<number, string>();
   for (const { key, protocol, instances } of services.values()) {
     if (protocol === "actor") continue;
-    for (const { agent, address } of instances) {
+    for (const { agent, address, registered } of instances) {
       const port = Number(/:(\d+)$/.exec(address)?.[1] ?? 0);
-      if (agent === self && port > 0) ports.set(port, key);
+      if (agent === self && port > 0) ports.set(port, registered?.service ?? key);
     }
   }
   return ports;
@@ -121,7 +121,13 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
     eventsAfter: (seq) => reportedAfter(events, seq),
     validityOf: certificateOf,
     drills: () => node.protection.faults.active,
-    policiesOf: (service) => policiesInForce(service, node.policies.enforced()),
+    policiesOf: (service) => policiesInForce(service as ServiceKey, {
+        routing: node.routing,
+        faults: node.protection.faults.active,
+        settingsOf: (key, parent) => node.serviceSettings.find(key, parent),
+        accessOf: (key) => node.access.policiesOf(key),
+        limitsOf: (key) => node.protection.limits.policiesOf(key),
+      }),
   });
   return { watch, requests, callers };
 }

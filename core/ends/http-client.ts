@@ -523,6 +523,12 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
           this.#wait(this.#context.limits.halfCloseGraceMs);
         }
         return;
+      case "connecting":
+        // A client that has ended without sending anything has most likely given up.
+        if (restBytes === 0 && this.#deadline === Number.POSITIVE_INFINITY) {
+          this.#wait(this.#context.limits.halfCloseGraceMs);
+        }
+        return;
       case "ready":
       case "sniffing":
       case "read on":

@@ -9,6 +9,8 @@ export interface ServiceSettings {
   readonly source: string | null;
   /** Reads the key by which requests are balanced; undefined if latency decides. */
   readonly keyOf: ((request: RoutedRequest, remote: string) => string | undefined) | undefined;
+  /** What `keyOf` reads, in words: "the header x-user". */
+  readonly keySource?: string | undefined;
   /** Instances in the caller's zone come first. */
   readonly prefersZone: boolean;
   /** Instances in other regions than the caller's are never used. */

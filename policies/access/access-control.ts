@@ -40,6 +40,10 @@ export class AccessControl implements ArrivalPolicy {
     this.#table = new AccessTable(documents, this.#table);
   }
 
+  policiesOf(service: ServiceKey): readonly PolicyDocument[] {
+    return this.#table.policiesOf(service);
+  }
+
   follows(): boolean {
     return true;
   }

@@ -52,6 +52,14 @@ export class AccessTable {
     return this.#policies.get(document);
   }
 
+  /** The objects that select the service. */
+  policiesOf(service: ServiceKey): readonly PolicyDocument[] {
+    const selecting = [...this.#policies].filter(([{ namespace }, { targets }]) => {
+      return targets?.includes(service) ?? service.startsWith(`${namespace}/`);
+    });
+    return selecting.map(([document]) => document);
+  }
+
   /** Returns undefined if no policy selects the service. */
   find(service: ServiceKey): ServiceAccess | undefined {
     if (this.#namespaces.size === 0) return undefined;

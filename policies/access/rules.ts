@@ -1,10 +1,12 @@
 /** The rules of AccessPolicy objects, and whether they match a request. */
+
 import type { ArrivedHead } from "../../core/arrival.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { compileWildcard, matchesWildcard } from "../../core/wildcard.ts";
 import { ACCESS_POLICY_FIELDS, ACCESS_RULE } from "../documents/access-policies.ts";
 import type { Fault } from "../documents/schema.ts";
+import { meantPath } from "./meant-path.ts";
 
 type Condition = (text: string) => boolean;
 
@@ -13,6 +15,8 @@ export interface AccessRule {
   readonly action: "allow" | "deny";
   /** The rule's display name: "AccessPolicy shop/orders, deny 1". */
   readonly name: string;
+  /** What it matches, in words: "from shop/web; methods GET". */
+  readonly conditions: string;
   readonly from: readonly string[] | undefined;
   readonly methods: readonly Condition[] | undefined;
   readonly paths: readonly Condition[] | undefined;
@@ -50,7 +54,12 @@ function readRules(
     const faults: Fault[] = [];
     ACCESS_RULE(item, [], faults);
     const known = { action, name: `AccessPolicy ${namespace}/${name}, ${action} ${at + 1}` };
-    const everything = { from: undefined, methods: undefined, paths: undefined };
+    const everything = {
+      conditions: "everything",
+      from: undefined,
+      methods: undefined,
+      paths: undefined,
+    };
     if (faults.length > 0) return action === "deny" ? [{ ...known, ...everything }] : [];
     const { from, methods, paths } = item as Partial<Record<string, readonly string[] | null>>;
     // An `allow` without conditions is what remains of a `from` whose entries were all removed.
@@ -59,12 +68,23 @@ function readRules(
     return [
       {
         ...known,
+        conditions: describeConditions({ from, methods, paths }),
         from: from ?? undefined,
         methods: methods?.map(action === "deny" ? compileDeniedMethod : compileWildcard),
-        paths: paths?.map(action === "deny" ? compileDeniedPath : compilePath),
+        paths:
+          action === "deny"
+            ? paths?.flatMap((path) => [...new Set([path, meantPath(path)])]).map(compileDeniedPath)
+            : paths?.map(compilePath),
       },
     ];
   });
+}
+
+function describeConditions(lists: Record<string, readonly string[] | null | undefined>): string {
+  const given = Object.entries(lists).flatMap(([name, list]) =>
+    list ? `${name} ${list.join(", ")}` : [],
+  );
+  return given.join("; ") || "everything";
 }
 
 /** `caller`: "shop/orders" or "node:web-17", as in rules. */

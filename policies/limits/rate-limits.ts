@@ -35,7 +35,7 @@ const DEFAULT_INTERVAL = "1s";
  */
 const TOKENS_SHARED_MS = 10_000;
 
-interface RateLimitSpec {
+export interface RateLimitSpec {
   readonly limit: {
     readonly requests?: number;
     readonly bytes?: number | string;
@@ -112,6 +112,10 @@ export class RateLimits implements ArrivalPolicy {
     return [...this.#services.values()].flat().map(({ document, service, isDryRun, refused }) => {
       return { policy: `${document.namespace}/${document.name}`, service, isDryRun, refused };
     });
+  }
+
+  policiesOf(service: ServiceKey): readonly PolicyDocument[] {
+    return (this.#services.get(service) ?? []).map(({ document }) => document);
   }
 
   follows({ isAccessOnly }: Addressed): boolean {

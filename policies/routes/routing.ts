@@ -28,31 +28,34 @@ interface Attachment {
 /** The tables of one service for one group of callers. */
 class PortTables {
   readonly #byPort = new Map<number, RouteTable>();
+  /** Those that apply on some port. */
+  readonly routes = new Set<Route>();
   /** The table for ports that no route specifies. */
   readonly #others: RouteTable | undefined;
 
   constructor(attachments: readonly Attachment[], random: Random) {
     const general = attachments.filter(({ port }) => port === undefined);
-    this.#others = tableOf(general, random);
+    this.#others = this.#tableOf(general, random);
     for (const { port } of attachments) {
       if (port === undefined || this.#byPort.has(port)) continue;
       const fitting = attachments.filter((each) => each.port === undefined || each.port === port);
-      this.#byPort.set(port, tableOf(fitting, random) as RouteTable);
+      this.#byPort.set(port, this.#tableOf(fitting, random) as RouteTable);
     }
   }
 
   find(port: number): RouteTable | undefined {
     return this.#byPort.get(port) ?? this.#others;
   }
-}
 
-function tableOf(attachments: readonly Attachment[], random: Random): RouteTable | undefined {
+  #tableOf(attachments: readonly Attachment[], random: Random): RouteTable | undefined {
   const kind = winningKind(attachments.map(({ route }) => route));
   if (kind === undefined) return undefined;
   const routes = attachments
     .map(({ route }) => route)
     .filter((each) => each.document.kind === kind);
+  for (const route of routes) this.routes.add(route);
   return TABLES[kind]([...new Set(routes)], random);
+}
 }
 
 /** If routes of several kinds are attached to one port, only one kind applies. */
@@ -82,6 +85,10 @@ class ServiceRoutes {
     this.#producers = new PortTables(groups.get(namespace) ?? [], random);
     groups.delete(namespace);
     for (const [from, group] of groups) this.#consumers.set(from, new PortTables(group, random));
+  }
+
+  get routes(): readonly Route[] {
+    return [this.#producers, ...this.#consumers.values()].flatMap(({ routes }) => [...routes]);
   }
 
   find(port: number, namespace: string): RouteTable | undefined {
@@ -128,6 +135,17 @@ export class CompiledRouting implements Routing {
       this.#services.set(service, routes);
     }
     this.declarations = declareServices(documents.filter(isService), this.#routes.values());
+  }
+
+  /** The routes that apply to calls of the service. */
+  routesOf(service: ServiceKey): readonly Route[] {
+    return this.#services.get(service)?.routes ?? [];
+  }
+
+  /** The other services whose routes may send requests to this one. */
+  parentsOf(service: ServiceKey): readonly ServiceKey[] {
+    const others = [...this.#services.keys()].filter((parent) => parent !== service);
+    return others.filter((parent) => this.backendsOf(parent).includes(service));
   }
 
   /** The services to which the routes of this one may send its requests. */

@@ -121,6 +121,7 @@ function readSettings(document: PolicyDocument): ServiceSettings | undefined {
   return {
     source: `ServicePolicy ${namespace}/${name}`,
     keyOf: spec.balancing === "Hash" ? keyReader(spec.hashKey) : undefined,
+    keySource: spec.balancing === "Hash" ? keySource(spec.hashKey) : undefined,
     prefersZone: locality.prefer !== "None",
     isConfined: locality.confine === "Region",
     ejects: spec.ejection !== "Off",
@@ -141,6 +142,12 @@ function readAdmission(spec: ServicePolicySpec["admission"] = {}): AdmissionSett
     isSheddable:
       conditions.length === 0 ? undefined : (header) => headersFit(conditions, { header }),
   };
+}
+
+function keySource({ header, cookie, query }: NonNullable<ServicePolicySpec["hashKey"]> = {}): string {
+  if (header !== undefined) return `the header ${header}`;
+  if (cookie !== undefined) return `the cookie ${cookie}`;
+  return query === undefined ? "the client's address" : `the query parameter ${query}`;
 }
 
 type KeyReader = NonNullable<ServiceSettings["keyOf"]>;

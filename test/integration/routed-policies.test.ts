@@ -1,5 +1,6 @@
 /** What routes, selectors and shared connections must not switch off, on two real agents. */
 
+import type { ServiceDetail } from "../../observe/contract.ts";
 import { Resolver } from "node:dns/promises";
 import { writeFileSync } from "node:fs";
 import * as http from "node:http";
@@ -129,6 +130,40 @@ describe("the policies of a route's parent", () => {
 });
 
 describe("a service", () => {
+  it("shows the policies that are in force for it, and for calls of its parent", async () => {
+    const settings = { balancing: "Hash", hashKey: { header: "x-user" }, ejection: "Off" };
+    const backendRefs = [3, 1].map((weight, at) => ({ name: `shown-v${at + 1}`, port: 80, weight }));
+    await register("shown-v2", "a");
+    await apply(
+      route("shown", { backendRefs }),
+      own("ServicePolicy", "shown", { ...settings, retryBudget: { percent: 0, minPerSecond: 0 } }),
+      own("AccessPolicy", "shown", { allow: [{ from: ["shop/web"], methods: ["GET"] }] }),
+      own("RateLimit", "shown", { limit: { requests: 7 }, dryRun: true }),
+      own("Fault", "shown", { abort: 503, percent: 5, expires: "1m" }),
+    );
+    const shown = async (name: string) => {
+      const detail = await fleet.api(back, "GET", `/v1/mesh/services/default/${name}`);
+      return (detail as ServiceDetail).policies.map((row) => `${row.name}: ${row.value}`);
+    };
+    expect(await shown("shown")).toEqual(
+      expect.arrayContaining([
+        "Route: HTTPRoute default/shown, rule 1: shown-v1 75%, shown-v2 25%",
+        "Access: AccessPolicy default/shown, allow 1: from shop/web; methods GET",
+        "Limit: RateLimit default/shown: 7 requests per 1s (dry run)",
+        "Fault: Fault default/shown: 5% of the attempts answered with 503",
+        "Balancing: by a hash of the header x-user",
+        "Breaker: off: no instance is ejected",
+        "Retry budget: 0% of the requests, plus 0 a second",
+      ]),
+    );
+    expect(await shown("shown-v2")).toEqual(
+      expect.arrayContaining([
+        "Balancing: for calls of shown: by a hash of the header x-user",
+        "Retry budget: 20% of the requests, plus 10 a second",
+      ]),
+    );
+  });
+
   it("is still called by name once its route leads elsewhere and its instances are gone", async () => {
     const servicePort = await freePort();
     await register("green", "green");
