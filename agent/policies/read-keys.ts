@@ -1,11 +1,8 @@
 /** Keeps the data of applications out of the mesh: of ConfigMaps and Secrets, it needs few keys. */
+
 import type { PolicyObject } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
-
-const READ_KEYS = new Map([
-  ["ConfigMap", ["ca.crt"]],
-  ["Secret", ["tls.crt", "tls.key"]],
-]);
+import { READ_KEYS } from "../../policies/documents/core-kinds.ts";
 
 /** Annotations are left out, too, because tools such as kubectl copy the whole object into one. */
 export function withReadKeys(input: PolicyObject): {

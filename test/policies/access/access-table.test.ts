@@ -56,6 +56,21 @@ describe("AccessPolicy objects", () => {
     }
   });
 
+  it.each(["/admin/.*", "/admin/**", "/%61dmin/*"])(
+    "deny what the stored path %s means",
+    (path) => {
+      const policy = accessPolicy({
+        targetRefs,
+        deny: [{ paths: [path] }],
+        allow: [{ from: ["*"] }],
+      });
+      const verdicts = ["/admin", "/admin/users", "/open"].map((each) =>
+        judge([policy], "shop/web", `GET ${each}`),
+      );
+      expect(verdicts.map((verdict) => verdict === "ok")).toEqual([false, false, true]);
+    },
+  );
+
   it("deny a whole namespace by default, and add up", () => {
     const closed = accessPolicy({}, "closed");
     const open = accessPolicy({ targetRefs, allow: [{ from: ["*"] }] });
