@@ -6,7 +6,7 @@ import { isRecord } from "../../core/trust/fields.ts";
 import { compileWildcard, matchesWildcard } from "../../core/wildcard.ts";
 import { ACCESS_POLICY_FIELDS, ACCESS_RULE } from "../documents/access-policies.ts";
 import type { Fault } from "../documents/schema.ts";
-import { meantPath, meantPath } from "./meant-path.ts";
+import { meantPath } from "./meant-path.ts";
 
 type Condition = (text: string) => boolean;
 
