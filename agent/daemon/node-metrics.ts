@@ -5,6 +5,7 @@ import { createAdmissionMetrics } from "../telemetry/admission-metrics.ts";
 import { createLimitMetrics } from "../telemetry/limit-metrics.ts";
 import { createMeshMetrics, type MeshSources } from "../telemetry/mesh-metrics.ts";
 import type { MetricsRegistry } from "../telemetry/metrics.ts";
+import { hasOwnInstance, type PresenceSources, presenceOf } from "../telemetry/presence.ts";
 import { createVerdictMetrics } from "../telemetry/verdict-metrics.ts";
 import type { DataState } from "../threads/data-state.ts";
 import { VERSION } from "../version.ts";
@@ -21,7 +22,21 @@ export function measureNode(
   createMeshMetrics(registry, meshSources(node, data, planes), VERSIONS);
   createVerdictMetrics(registry, () => watch.ownVerdict());
   createLimitMetrics(registry, () => data.limits());
-  createAdmissionMetrics(registry, () => data.admission());
+  // Admission control remembers instances that are gone, which would bring their series back.
+  createAdmissionMetrics(registry, () =>
+    data.admission().filter((load) => hasOwnInstance(node.view(), load.service, load.instance)),
+  );
+  const sources: PresenceSources = {
+    view: () => node.view(),
+    hasLimit: (policy, service) =>
+      node.protection.limits
+        .counts()
+        .some((limit) => limit.policy === policy && limit.service === service),
+  };
+  registry.dropDeparted({
+    now: () => performance.now(),
+    presenceOf: (labels) => presenceOf(labels, sources),
+  });
 }
 
 function meshSources(node: MeshNode<LocalInstance>, data: DataState, planes: Planes): MeshSources {

@@ -5,131 +5,64 @@
  * memory stays bounded.
  */
 import { assert } from "../../core/assert.ts";
+import {
+  type Departures,
+  Family,
+  formatLabels,
+  type MetricType,
+  OVERFLOW_LABEL,
+  SERIES_PER_FAMILY_MAX,
+} from "./metric-family.ts";
 
-/** Series per family; Prometheus itself slows down beyond a few thousand. */
-export const SERIES_PER_FAMILY_MAX = 2_000;
-/** The label value of the overflow series; no service can have this name. */
-export const OVERFLOW_LABEL = "_overflow";
+export { OVERFLOW_LABEL, SERIES_PER_FAMILY_MAX };
 
-const METRIC_NAME = /^[a-z][a-z0-9_]*$/;
+/** Finds its series again after the family has dropped some, so that callers may keep it for good. */
+class SeriesHandle {
+  readonly #family: Family;
+  readonly #labelValues: readonly string[];
+  #values: Float64Array;
+  #generation: number;
 
-type MetricType = "counter" | "gauge" | "histogram";
-
-/** A metric with all its series: `width` numbers for each combination of label values. */
-class Family {
-  readonly name: string;
-  readonly help: string;
-  readonly type: MetricType;
-  readonly labelNames: readonly string[];
-  readonly #width: number;
-  readonly #offsets = new Map<string, { offset: number; labels: string }>();
-  readonly #seriesMax: number;
-  values: Float64Array;
-
-  constructor(
-    type: MetricType,
-    name: string,
-    help: string,
-    labelNames: readonly string[],
-    width: number,
-    seriesMax: number,
-  ) {
-    assert(METRIC_NAME.test(name), `"${name}" is not a metric name`);
-    assert(
-      labelNames.every((label) => METRIC_NAME.test(label)),
-      `${name} has an invalid label name`,
-    );
-    this.type = type;
-    this.name = name;
-    this.help = help;
-    this.labelNames = labelNames;
-    this.#width = width;
-    this.#seriesMax = seriesMax;
-    this.values = new Float64Array(width * 4);
+  constructor(family: Family, labelValues: readonly string[]) {
+    this.#family = family;
+    this.#labelValues = labelValues;
+    this.#values = family.valuesOf(labelValues);
+    this.#generation = family.generation;
   }
 
-  /** The index in `values` of the series with these label values. */
-  offsetOf(labelValues: readonly string[]): number {
-    assert(labelValues.length === this.labelNames.length, `${this.name} has other labels`);
-    const key = labelValues.join("\u0000");
-    const known = this.#offsets.get(key);
-    if (known !== undefined) return known.offset;
-    if (this.#offsets.size >= this.#seriesMax && labelValues.some((l) => l !== OVERFLOW_LABEL)) {
-      return this.offsetOf(this.labelNames.map(() => OVERFLOW_LABEL));
+  protected values(): Float64Array {
+    if (this.#generation !== this.#family.generation) {
+      this.#values = this.#family.valuesOf(this.#labelValues);
+      this.#generation = this.#family.generation;
     }
-    const offset = this.#offsets.size * this.#width;
-    if (offset + this.#width > this.values.length) {
-      const grown = new Float64Array(this.values.length * 2);
-      grown.set(this.values);
-      this.values = grown;
-    }
-    this.#offsets.set(key, { offset, labels: formatLabels(this.labelNames, labelValues) });
-    return offset;
-  }
-
-  /** Removes all series and invalidates their handles. */
-  clear(): void {
-    this.#offsets.clear();
-    this.values.fill(0);
-  }
-
-  snapshot(): FamilySnapshot["series"] {
-    return [...this.#offsets].map(([key, { offset }]) => {
-      const values = key.split("\u0000");
-      const labels = this.labelNames.map((name, at) => [name, values[at] ?? ""] as const);
-      const numbers = [...this.values.subarray(offset, offset + this.#width)];
-      return { labels: Object.fromEntries(labels), values: numbers };
-    });
-  }
-
-  *series(): Iterable<{ offset: number; labels: string }> {
-    yield* this.#offsets.values();
+    return this.#values;
   }
 }
 
-export class Counter {
-  readonly #family: Family;
-  readonly #offset: number;
-
-  constructor(family: Family, offset: number) {
-    this.#family = family;
-    this.#offset = offset;
-  }
-
+export class Counter extends SeriesHandle {
   increment(by = 1): void {
-    const { values } = this.#family;
-    values[this.#offset] = (values[this.#offset] ?? 0) + by;
+    const values = this.values();
+    values[0] = (values[0] ?? 0) + by;
   }
 
   /** For totals counted elsewhere. */
   raiseTo(total: number): void {
-    const { values } = this.#family;
-    values[this.#offset] = Math.max(values[this.#offset] ?? 0, total);
+    const values = this.values();
+    values[0] = Math.max(values[0] ?? 0, total);
   }
 }
 
-class Gauge {
-  readonly #family: Family;
-  readonly #offset: number;
-
-  constructor(family: Family, offset: number) {
-    this.#family = family;
-    this.#offset = offset;
-  }
-
+class Gauge extends SeriesHandle {
   set(value: number): void {
-    this.#family.values[this.#offset] = value;
+    this.values()[0] = value;
   }
 }
 
-export class Histogram {
-  readonly #family: Family;
-  readonly #offset: number;
+export class Histogram extends SeriesHandle {
   readonly #bounds: Float64Array;
 
-  constructor(family: Family, offset: number, bounds: Float64Array) {
-    this.#family = family;
-    this.#offset = offset;
+  constructor(family: Family, labelValues: readonly string[], bounds: Float64Array) {
+    super(family, labelValues);
     this.#bounds = bounds;
   }
 
@@ -137,10 +70,9 @@ export class Histogram {
     const bounds = this.#bounds;
     let bucket = 0;
     while (bucket < bounds.length && value > (bounds[bucket] as number)) bucket += 1;
-    const { values } = this.#family;
-    const count = this.#offset + bucket;
-    const sum = this.#offset + bounds.length + 1;
-    values[count] = (values[count] ?? 0) + 1;
+    const values = this.values();
+    const sum = bounds.length + 1;
+    values[bucket] = (values[bucket] ?? 0) + 1;
     values[sum] = (values[sum] ?? 0) + value;
   }
 }
@@ -188,6 +120,7 @@ export class MetricsRegistry {
   readonly #families = new Map<string, { family: Family; bounds: Float64Array }>();
   readonly #collectors: (() => void)[] = [];
   readonly #seriesMax: number;
+  #departures: Departures | undefined;
 
   constructor(options: MetricsRegistryOptions = {}) {
     this.#seriesMax = options.seriesPerFamilyMax ?? SERIES_PER_FAMILY_MAX;
@@ -197,13 +130,13 @@ export class MetricsRegistry {
   counter(name: string, help: string, ...labelNames: string[]): Labelled<Counter> {
     assert(name.endsWith("_total"), `the counter ${name} must end in _total`);
     const family = this.#add("counter", name, help, labelNames, new Float64Array());
-    return { with: (...labels) => new Counter(family, family.offsetOf(labels)) };
+    return { with: (...labels) => new Counter(family, labels) };
   }
 
   gauge(name: string, help: string, ...labelNames: string[]): LabelledGauge {
     const family = this.#add("gauge", name, help, labelNames, new Float64Array());
     return {
-      with: (...labels) => new Gauge(family, family.offsetOf(labels)),
+      with: (...labels) => new Gauge(family, labels),
       clear: () => family.clear(),
     };
   }
@@ -221,12 +154,17 @@ export class MetricsRegistry {
       `the buckets of ${name} must ascend`,
     );
     const family = this.#add("histogram", name, help, labelNames, limits);
-    return { with: (...labels) => new Histogram(family, family.offsetOf(labels), limits) };
+    return { with: (...labels) => new Histogram(family, labels, limits) };
   }
 
   /** Calls `collect` before each scrape, to update gauges. */
   beforeScrape(collect: () => void): void {
     this.#collectors.push(collect);
+  }
+
+  /** From now on, counters and histograms drop the series of what has left the mesh. */
+  dropDeparted(departures: Departures): void {
+    this.#departures = departures;
   }
 
   /** All metrics in the Prometheus text format 0.0.4. */
@@ -249,27 +187,32 @@ export class MetricsRegistry {
     nameOf: (family: Family) => string,
     exemplars: ReadonlyMap<string, readonly Exemplar[]> = new Map(),
   ): string[] {
-    for (const collect of this.#collectors) collect();
+    this.#collect();
     const lines: string[] = [];
     for (const { family, bounds } of this.#families.values()) {
       lines.push(`# HELP ${nameOf(family)} ${escapeHelp(family.help)}`);
       lines.push(`# TYPE ${nameOf(family)} ${family.type}`);
       const examples = examplesOf(family, bounds, exemplars.get(family.name) ?? []);
-      for (const { offset, labels } of family.series()) {
+      for (const { values, labels } of family.series()) {
         if (family.type === "histogram") {
-          exposeHistogram(family, offset, labels, bounds, examples, lines);
-        } else lines.push(`${family.name}${wrap(labels)} ${format(family.values[offset] ?? 0)}`);
+          exposeHistogram(family, values, labels, bounds, examples, lines);
+        } else lines.push(`${family.name}${wrap(labels)} ${format(values[0] ?? 0)}`);
       }
     }
     return lines;
   }
 
   snapshot(): FamilySnapshot[] {
-    for (const collect of this.#collectors) collect();
+    this.#collect();
     return [...this.#families.values()].map(({ family, bounds }) => {
       const { name, help, type } = family;
       return { name, help, type, bounds: [...bounds], series: family.snapshot() };
     });
+  }
+
+  #collect(): void {
+    for (const collect of this.#collectors) collect();
+    for (const { family } of this.#families.values()) family.sweep();
   }
 
   #add(
@@ -281,7 +224,15 @@ export class MetricsRegistry {
   ): Family {
     assert(!this.#families.has(name), `the metric ${name} already exists`);
     const width = type === "histogram" ? bounds.length + 2 : 1;
-    const family = new Family(type, name, help, labelNames, width, this.#seriesMax);
+    const family = new Family({
+      type,
+      name,
+      help,
+      labelNames,
+      width,
+      seriesMax: this.#seriesMax,
+      departures: () => this.#departures,
+    });
     this.#families.set(name, { family, bounds });
     return family;
   }
@@ -305,7 +256,7 @@ function examplesOf(
 
 function exposeHistogram(
   family: Family,
-  offset: number,
+  values: Float64Array,
   labels: string,
   bounds: Float64Array,
   examples: ReadonlyMap<string, string>,
@@ -314,30 +265,19 @@ function exposeHistogram(
   const comma = labels === "" ? "" : ",";
   let count = 0;
   for (let bucket = 0; bucket <= bounds.length; bucket += 1) {
-    count += family.values[offset + bucket] ?? 0;
+    count += values[bucket] ?? 0;
     const bound = bounds[bucket] ?? Number.POSITIVE_INFINITY;
     const example = examples.get(`${labels} ${bucket}`) ?? "";
     const name = `${family.name}_bucket{${labels}${comma}le="${format(bound)}"}`;
     lines.push(`${name} ${format(count)}${example}`);
   }
-  const sum = family.values[offset + bounds.length + 1] ?? 0;
+  const sum = values[bounds.length + 1] ?? 0;
   lines.push(`${family.name}_sum${wrap(labels)} ${format(sum)}`);
   lines.push(`${family.name}_count${wrap(labels)} ${format(count)}`);
 }
 
-function formatLabels(names: readonly string[], values: readonly string[]): string {
-  return names.map((name, at) => `${name}="${escapeLabel(values[at] ?? "")}"`).join(",");
-}
-
 function wrap(labels: string): string {
   return labels === "" ? "" : `{${labels}}`;
-}
-
-/** Lone surrogates are invalid in UTF-8 and would make the whole scrape fail. */
-function escapeLabel(text: string): string {
-  return text
-    .toWellFormed()
-    .replace(/[\\"\n]/g, (found) => (found === "\n" ? "\\n" : `\\${found}`));
 }
 
 function escapeHelp(text: string): string {
