@@ -28,6 +28,9 @@ const WORDS: Readonly<Record<string, readonly [text: string, level: Level]>> = {
   "breaker.closed": ["breaker closes", "ok"],
 };
 
+/** The detail of an event about a state that an agent found, which is therefore no change. */
+export const FOUND_DETAIL = "found when this agent started";
+
 /** Event types that agents report to each other. */
 export function isReported(type: string): boolean {
   return type in WORDS;
@@ -47,6 +50,7 @@ export function changesOf(parts: Iterable<Part>): Change[] {
   const latest = new Map<string, Change>();
   for (const { agent, event, at } of seen) {
     const { type, subject, service, detail } = event;
+    if (detail === FOUND_DETAIL) continue;
     const [text, level] = WORDS[type] ?? [type, "ok"];
     const key = `${type} ${subject} ${service}`;
     const known = latest.get(key);

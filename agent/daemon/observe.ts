@@ -33,7 +33,7 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
   const membership = log.component("membership");
   const dialLog = new DialLog(membership);
   const members = new MemberLog(log);
-  const viewEvents = new ViewEvents((type, subject) => events.publish(type, subject));
+  const viewEvents = createViewEvents(parts);
   return {
     onView: (view, former) => {
       members.onView(view);
@@ -81,6 +81,17 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
         .component("actors")
         .error({ err: thrown }, `a timer or onStop hook of ${type}/${key} threw`),
   };
+}
+
+function createViewEvents({ events, meshCache, opened }: EarlyParts): ViewEvents {
+  let isStarting = true;
+  void opened.promise.then(() => {
+    isStarting = false;
+  });
+  return new ViewEvents((type, subject) => events.publish(type, subject), {
+    isStarting: () => isStarting,
+    acquaintances: meshCache.peers().map(({ id }) => id),
+  });
 }
 
 /** Passes each decision record on to history, metrics and logs, and releases it unless one of them keeps it. */

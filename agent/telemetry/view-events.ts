@@ -4,26 +4,50 @@
  */
 import type { NodeId } from "../../core/types.ts";
 import type { InstanceView, MemberView, MeshView } from "../../core/view.ts";
+import { FOUND_DETAIL } from "../../observe/changes.ts";
 import type { MeshEventSubject, MeshEventType } from "./events.ts";
 
 export type Publish = (type: MeshEventType, subject: MeshEventSubject) => void;
 
+/** Findings take their start from these events, so they are published even if they are no news. */
+const DATING: ReadonlySet<MeshEventType> = new Set([
+  "instance.failing",
+  "instance.passing",
+  "instance.conflict",
+]);
+
+export interface ViewEventSources {
+  /** The agent is still learning what the mesh looked like before it started. */
+  isStarting(): boolean;
+  /** The members that an earlier run of this agent knew. */
+  readonly acquaintances: Iterable<NodeId>;
+}
+
 export class ViewEvents {
-  readonly #publish: Publish;
+  readonly #onEvent: Publish;
+  readonly #sources: ViewEventSources;
+  /** The acquaintances that have not appeared yet, which may take until a partition heals. */
+  readonly #awaited: Set<NodeId>;
+  /** Those that appear in the view that is being compared. */
+  readonly #found = new Set<NodeId>();
   /**
    * The instances of members that are dead or have left. They are not deregistered, because they
    * return with their member. Bounded by the members in the view.
    */
   readonly #away = new Map<NodeId, Map<string, InstanceView>>();
 
-  constructor(publish: Publish) {
-    this.#publish = publish;
+  constructor(publish: Publish, sources: ViewEventSources) {
+    this.#onEvent = publish;
+    this.#sources = sources;
+    this.#awaited = new Set(sources.acquaintances);
   }
 
   /** Publishes the differences, members first, in the order of the newer view. */
   onView(after: MeshView, before: MeshView): void {
+    this.#found.clear();
     if (before.members !== after.members) {
       for (const member of after.members.values()) {
+        if (member.name !== "" && this.#awaited.delete(member.id)) this.#found.add(member.id);
         this.#publishMember(before.members.get(member.id), member);
       }
     }
@@ -32,9 +56,15 @@ export class ViewEvents {
     for (const member of before.members.values()) {
       if (after.members.has(member.id)) continue;
       this.#away.delete(member.id);
-      this.#publish("member.forgotten", memberSubject(member));
+      this.#publish(member.id, "member.forgotten", memberSubject(member));
     }
     this.#publishNotReturned(after);
+  }
+
+  /** What an agent learns at its start has happened earlier, and the others have reported it then. */
+  #publish(member: NodeId, type: MeshEventType, subject: MeshEventSubject): void {
+    if (!this.#sources.isStarting() && !this.#found.has(member)) this.#onEvent(type, subject);
+    else if (DATING.has(type)) this.#onEvent(type, { ...subject, detail: FOUND_DETAIL });
   }
 
   #publishMember(before: MemberView | undefined, after: MemberView): void {
@@ -43,8 +73,8 @@ export class ViewEvents {
     const { maintenance } = after;
     if (maintenance === before?.maintenance) return;
     const subject = memberSubject(after);
-    if (maintenance === undefined) this.#publish("member.resumed", subject);
-    else this.#publish("member.maintenance", { ...subject, ...reasonOf(maintenance) });
+    if (maintenance === undefined) this.#publish(after.id, "member.resumed", subject);
+    else this.#publish(after.id, "member.maintenance", { ...subject, ...reasonOf(maintenance) });
   }
 
   /** A member is announced only once its document, which has its name, has arrived. */
@@ -53,13 +83,13 @@ export class ViewEvents {
     const subject = memberSubject(after);
     const known = before?.name === "" ? undefined : before;
     if (known === undefined) {
-      this.#publish("member.joined", subject);
-      if (after.state !== "alive") this.#publish(`member.${after.state}`, subject);
+      this.#publish(after.id, "member.joined", subject);
+      if (after.state !== "alive") this.#publish(after.id, `member.${after.state}`, subject);
     } else if (known.state !== after.state) {
-      this.#publish(`member.${after.state}`, subject);
+      this.#publish(after.id, `member.${after.state}`, subject);
     }
     if (after.leaving && known?.leaving !== true && after.state !== "left") {
-      this.#publish("member.leaving", subject);
+      this.#publish(after.id, "member.leaving", subject);
     }
   }
 
@@ -87,8 +117,9 @@ export class ViewEvents {
       if (known !== instance) this.#publishInstance(known, instance);
     }
     for (const [place, gone] of earlier) {
+      if (isSelected(gone)) continue;
       if (isUp(view.members.get(gone.agent))) {
-        this.#publish("instance.deregistered", instanceSubject(gone));
+        this.#publish(gone.agent, "instance.deregistered", instanceSubject(gone));
       } else {
         const away = this.#away.get(gone.agent) ?? new Map<string, InstanceView>();
         this.#away.set(gone.agent, away.set(place, gone));
@@ -98,16 +129,19 @@ export class ViewEvents {
 
   #publishInstance(known: InstanceView | undefined, instance: InstanceView): void {
     const subject = instanceSubject(instance);
-    if (known === undefined) this.#publish("instance.registered", subject);
-    else if (changed(known, instance)) this.#publish("instance.updated", subject);
+    if (!isSelected(instance)) {
+      if (known === undefined) this.#publish(instance.agent, "instance.registered", subject);
+      else if (changed(known, instance)) this.#publish(instance.agent, "instance.updated", subject);
+    }
     const healthBefore = known?.health ?? "passing";
     if (instance.health !== healthBefore) {
-      this.#publish(`instance.${instance.health}`, {
+      this.#publish(instance.agent, `instance.${instance.health}`, {
         ...subject,
         ...reasonOf(instance.maintenance),
       });
     }
-    if (instance.conflict && known?.conflict !== true) this.#publish("instance.conflict", subject);
+    if (instance.conflict && known?.conflict !== true)
+      this.#publish(instance.agent, "instance.conflict", subject);
   }
 
   /** Removes and returns the instance as it was when its member disappeared. */
@@ -125,7 +159,7 @@ export class ViewEvents {
       if (!isUp(member) || member?.name === "") continue;
       this.#away.delete(agent);
       for (const gone of instances.values()) {
-        this.#publish("instance.deregistered", instanceSubject(gone));
+        this.#publish(gone.agent, "instance.deregistered", instanceSubject(gone));
       }
     }
   }
@@ -133,6 +167,11 @@ export class ViewEvents {
 
 function isUp(member: MemberView | undefined): boolean {
   return member?.state === "alive" || member?.state === "suspect";
+}
+
+/** A Service object shows the instance once more, under a name that nobody has registered. */
+function isSelected({ service, registered }: InstanceView): boolean {
+  return registered !== undefined && registered.service !== service;
 }
 
 function changed(before: InstanceView, after: InstanceView): boolean {

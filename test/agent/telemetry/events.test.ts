@@ -1,15 +1,24 @@
 import { describe, expect, it } from "vitest";
 import { EventBus } from "../../../agent/telemetry/events.ts";
-import { ViewEvents } from "../../../agent/telemetry/view-events.ts";
+import { type ViewEventSources, ViewEvents } from "../../../agent/telemetry/view-events.ts";
 import type { MeshView } from "../../../core/view.ts";
+import { FOUND_DETAIL } from "../../../observe/changes.ts";
 import { instanceView, memberView, meshView, nodeId } from "../views.ts";
 
 /** The events published for a sequence of views; the first one is the baseline. */
 function changes(...views: readonly MeshView[]): string[] {
+  return changesWith({}, views);
+}
+
+function changesWith(sources: Partial<ViewEventSources>, views: readonly MeshView[]): string[] {
   const found: string[] = [];
-  const events = new ViewEvents((type, { member, service, instance, agent }) => {
-    found.push([type, member ?? `${service}/${instance}@${agent}`].join(" "));
-  });
+  const events = new ViewEvents(
+    (type, { member, service, instance, agent, detail }) => {
+      const note = detail === FOUND_DETAIL ? " (found)" : "";
+      found.push(`${type} ${member ?? `${service}/${instance}@${agent}`}${note}`);
+    },
+    { isStarting: () => false, acquaintances: [], ...sources },
+  );
   for (const [at, view] of views.entries()) {
     if (at > 0) events.onView(view, views[at - 1] as MeshView);
   }
@@ -169,5 +178,42 @@ describe("events between two views", () => {
     const after = meshView({ members: [self, { ...b, state: "dead" }] });
     expect(changes(before, after)).toEqual(["member.dead b"]);
     expect(after.members.get(nodeId("b"))?.state).toBe("dead");
+  });
+});
+
+describe("events about what is not new", () => {
+  const empty = meshView({ members: [] });
+  const [web, db] = [instanceView("web", "one", "b"), instanceView("db", "one", "b")];
+
+  it("are left out while the agent starts, except for those that date a finding", () => {
+    const mesh = meshView({
+      members: [{ ...self, maintenance: "" }, b, memberView("c", { state: "dead" })],
+      instances: [instanceView("own", "one", "a"), web, { ...db, health: "failing" }],
+    });
+    expect(changesWith({ isStarting: () => true }, [empty, mesh])).toEqual([
+      "instance.failing default/db/one@b (found)",
+    ]);
+  });
+
+  it("are left out for a member of an earlier run, however late it is reached", () => {
+    const nameless = meshView({ members: [self, { ...b, name: "" }] });
+    const members = [self, b, memberView("c")];
+    const reached = meshView({ members, instances: [web] });
+    const grown = meshView({ members, instances: [web, db] });
+    expect(changesWith({ acquaintances: [b.id] }, [empty, nameless, reached, grown])).toEqual([
+      "member.joined c",
+      "instance.registered default/db/one@b",
+    ]);
+  });
+
+  it("are left out for an instance that a Service selects", () => {
+    const registered = { service: web.service, id: web.id, ports: web.ports };
+    const selected = instanceView("web-v1", "one", "b", { registered });
+    const none = meshView({ members: [self, b] });
+    const both = meshView({ members: [self, b], instances: [web, selected] });
+    expect(changes(none, both, none)).toEqual([
+      "instance.registered default/web/one@b",
+      "instance.deregistered default/web/one@b",
+    ]);
   });
 });
