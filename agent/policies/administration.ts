@@ -292,7 +292,7 @@ export class PolicyAdministration {
     }
     const [former] = withoutEnded(versions, wall());
     const fault =
-      former?.object && statement.object && faultOfUpdate(former.object, statement.object);
+      former?.object && statement.object && faultOfUpdate(former.object, statement.object, wall());
     if (fault) {
       const remedy = "the version in force stays; correct the new one, or delete the object";
       throw new GrapevineError("policy_invalid", `${titleOf(statement)}: ${fault}; ${remedy}`);

@@ -1,21 +1,58 @@
 /** Recognizes an update that would replace working certificates with unusable ones. */
-import { X509Certificate } from "node:crypto";
 import type { PolicyObject } from "../../core/policy.ts";
+import { CLOCK_TOLERANCE_MS } from "../../core/trust/certificate.ts";
 import { isRecord } from "../../core/trust/fields.ts";
+import { formatUtc } from "../../core/trust/utc.ts";
+import { validityOf } from "./secrets.ts";
+
+const PEM_BEGINNING = /(?=-----BEGIN CERTIFICATE-----)/;
 
 /** Returns why `next` must not replace `former`; undefined if it may. */
-export function faultOfUpdate(former: PolicyObject, next: PolicyObject): string | undefined {
-  if (former["isCertificate"] === true && next["isCertificate"] !== true) {
-    return "tls.crt and tls.key are not a certificate and its key";
-  }
-  const isLost = former["kind"] === "ConfigMap" && hasAuthority(former) && !hasAuthority(next);
-  return isLost ? "ca.crt is not a certificate" : undefined;
+export function faultOfUpdate(
+  former: PolicyObject,
+  next: PolicyObject,
+  nowMs: number,
+): string | undefined {
+  const faultOf = FAULTS.get(former["kind"]);
+  return faultOf !== undefined && faultOf(former, nowMs) === undefined
+    ? faultOf(next, nowMs)
+    : undefined;
 }
 
-function hasAuthority({ data }: PolicyObject): boolean {
+const FAULTS = new Map<unknown, typeof faultOfSecret>([
+  ["Secret", faultOfSecret],
+  ["ConfigMap", faultOfAuthorities],
+]);
+
+/** Secrets that earlier releases have sealed do not say how long they are valid. */
+function faultOfSecret(
+  { isCertificate, validity }: PolicyObject,
+  nowMs: number,
+): string | undefined {
+  if (isCertificate !== true) return "tls.crt and tls.key are not a certificate and its key";
+  return Array.isArray(validity) ? faultOfValidity("tls.crt", validity, nowMs) : undefined;
+}
+
+/** A bundle works as long as all of it can be read, and one of its authorities is valid. */
+function faultOfAuthorities({ data }: PolicyObject, nowMs: number): string | undefined {
+  const parts = String(isRecord(data) ? data["ca.crt"] : "").split(PEM_BEGINNING);
   try {
-    return isRecord(data) && new X509Certificate(String(data["ca.crt"])).raw.length > 0;
+    const certificates =
+      parts.length > 1 ? parts.filter((part) => part.startsWith("-----")) : parts;
+    const faults = certificates.map((pem) => faultOfValidity("ca.crt", validityOf(pem), nowMs));
+    return faults.includes(undefined) ? undefined : faults[0];
   } catch {
-    return false;
+    return "ca.crt is not a certificate";
   }
+}
+
+function faultOfValidity(
+  key: string,
+  [from = 0, to = 0]: readonly number[],
+  nowMs: number,
+): string | undefined {
+  if (to <= nowMs) return `${key} expired at ${formatUtc(to)}`;
+  return from - CLOCK_TOLERANCE_MS > nowMs
+    ? `${key} is not valid before ${formatUtc(from)}`
+    : undefined;
 }

@@ -2,7 +2,9 @@
  * Secrets in the mesh. Before anything is signed, stored or sent, the data is encrypted for each agent
  * whose certificate lets it read the Secret. No one else can read it, and no output contains it.
  */
+
 import { createPrivateKey, X509Certificate } from "node:crypto";
+import { createSecureContext } from "node:tls";
 import type { PolicyDocument, PolicyObject } from "../../core/policy.ts";
 import { isBytes, isRecord } from "../../core/trust/fields.ts";
 import type { NodeId } from "../../core/types.ts";
@@ -36,9 +38,12 @@ export function sealSecret(object: PolicyObject, readers: readonly NodeId[]): Po
     const key = publicKeyOf(reader);
     return key === undefined ? [] : [[reader, sealFor(key, plain)] as const];
   });
+  const tls = tlsOf(values);
+  const isUsable = isCertificate(tls);
   return {
     ...rest,
-    isCertificate: isCertificate(tlsOf(values)),
+    isCertificate: isUsable,
+    ...(isUsable ? { validity: validityOf(tls.cert) } : {}),
     sealed: Object.fromEntries(sealed),
   };
 }
@@ -64,13 +69,26 @@ export function isPlainSecret(object: PolicyObject): boolean {
 
 /** The part that may be shown. */
 export function withoutSeals(object: PolicyObject): PolicyObject {
-  const { sealed: _sealed, isCertificate: _, data: _data, stringData: _text, ...rest } = object;
+  const {
+    sealed: _sealed,
+    isCertificate: _,
+    validity: _validity,
+    data: _data,
+    stringData: _text,
+    ...rest
+  } = object;
   return { ...rest, readableBy: readersOf(object) };
 }
 
 /** The agents for which it is encrypted. */
 export function readersOf({ sealed }: PolicyObject): readonly string[] {
   return isRecord(sealed) ? Object.keys(sealed) : [];
+}
+
+/** From when until when a certificate is valid, in Unix milliseconds. Throws if it is none. */
+export function validityOf(pem: string): readonly [number, number] {
+  const { validFromDate, validToDate } = new X509Certificate(pem);
+  return [validFromDate.getTime(), validToDate.getTime()];
 }
 
 function tlsOf(data: Data): TlsSecret {
@@ -80,6 +98,8 @@ function tlsOf(data: Data): TlsSecret {
 
 function isCertificate({ cert, key }: TlsSecret): boolean {
   try {
+    // Also throws for a damaged chain, and for a key that is too weak to be served.
+    createSecureContext({ cert, key });
     return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));
   } catch {
     return false;

@@ -1,4 +1,5 @@
 import { afterEach, expect, it } from "vitest";
+import { faultOfUpdate } from "../../../agent/policies/broken-updates.ts";
 import { readPolicyText } from "../../../agent/policies/policy-file.ts";
 import { judgeSupposed } from "../../../policies/access/supposed-call.ts";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "../../integration/example-certificate.ts";
@@ -69,4 +70,27 @@ it("keeps a Secret against an update with a wrong key", async () => {
     core("Secret", { stringData: { "tls.crt": EXAMPLE_CERT, "tls.key": key } });
   await node.policies.apply([secret(EXAMPLE_KEY)]);
   await expect(node.policies.apply([secret("x")])).rejects.toThrow("the version in force stays");
+});
+
+it("keeps a Secret against an update with a damaged chain", async () => {
+  const secret = (chain: string) =>
+    core("Secret", {
+      stringData: { "tls.crt": `${EXAMPLE_CERT}\n${chain}`, "tls.key": EXAMPLE_KEY },
+    });
+  await node.policies.apply([secret("")]);
+  const damaged = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+  await expect(node.policies.apply([secret(damaged)])).rejects.toThrow(
+    "the version in force stays",
+  );
+});
+
+it("keeps a certificate that is valid against one that is not", () => {
+  const DAY_MS = 86_400_000;
+  const secret = (...days: number[]) =>
+    core("Secret", { isCertificate: true, validity: days.map((day) => day * DAY_MS) });
+  const update = (former: number[], next: number[]) =>
+    faultOfUpdate(secret(...former), secret(...next), 5 * DAY_MS);
+  expect(update([0, 9], [0, 4])).toMatch(/^tls.crt expired at 1970-01-05/);
+  expect(update([0, 9], [6, 9])).toMatch(/^tls.crt is not valid before 1970-01-07/);
+  expect([update([0, 9], [4, 20]), update([0, 3], [0, 4])]).toEqual([undefined, undefined]);
 });
