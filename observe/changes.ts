@@ -11,6 +11,8 @@ const WORDS: Readonly<Record<string, readonly [text: string, level: Level]>> = {
   "member.suspect": ["suspected", "warning"],
   "member.dead": ["dead", "critical"],
   "member.left": ["left", "ok"],
+  "member.revoked": ["revoked", "warning"],
+  "member.replaced": ["replaced", "ok"],
   "member.leaving": ["leaving", "ok"],
   "member.maintenance": ["maintenance begins", "ok"],
   "member.resumed": ["maintenance ends", "ok"],

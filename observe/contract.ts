@@ -43,7 +43,7 @@ export const RULES = [
   ...["failing_check", "conflict", "retries_exhausted", "refused_caller", "limit"],
   ...["injected_fault"],
   ...["silent_node", "dead_node", "suspect_node", "unreachable_node", "views_differ"],
-  ...["certificate", "starved_node", "unready_node"],
+  ...["certificate", "starved_node", "unready_node", "revoked_node"],
 ] as const;
 export type Rule = (typeof RULES)[number];
 
@@ -173,6 +173,8 @@ export interface NodeRow {
   readonly version: string;
   readonly bind: string;
   readonly state: MemberState;
+  /** Its certificate was revoked, which is why its state is "dead". */
+  readonly revoked: boolean;
   readonly leaving: boolean;
   readonly maintenance: boolean;
   readonly since: number;

@@ -59,6 +59,17 @@ function gone(node: KnownNode, facts: Facts): Finding | undefined {
     instances.filter(({ agent }) => agent === name).map(({ id }) => instanceName(key, id)),
   );
   const loss = lost.length === 0 ? "" : `${listNames(lost)} went down with it. `;
+  if (node.revoked) {
+    return {
+      ...aboutNode("revoked_node", name),
+      level: "warning",
+      since,
+      title: `Node ${name} is revoked`,
+      brief: `${name}: revoked`,
+      reason: `${loss}The other nodes refuse its certificate.`,
+      remedy: `Start it with a new identity; if the host is gone for good: grapevine forget ${name}`,
+    };
+  }
   return {
     ...aboutNode("dead_node", name),
     level: "warning",
@@ -108,9 +119,12 @@ function silent(node: KnownNode, part: Part | undefined, facts: Facts): Finding 
   };
 }
 
-function expiring({ name, state }: KnownNode, { certificates, at }: Facts): Finding | undefined {
+function expiring(
+  { name, state, revoked }: KnownNode,
+  { certificates, at }: Facts,
+): Finding | undefined {
   const validity = certificates.get(name);
-  if (validity === undefined || state === "left") return undefined;
+  if (validity === undefined || state === "left" || revoked) return undefined;
   const { notBefore, notAfter } = validity;
   const leftMs = notAfter - at;
   const urgentAt = notAfter - (notAfter - notBefore) * LAST_SHARE;

@@ -24,7 +24,9 @@ export function nodesOf(facts: Facts, changes: readonly Change[]): Nodes {
     at,
     nodes: nodes.sort((one, other) => (one.name < other.name ? -1 : 1)),
     views: viewsOf([...parts.values()].filter(({ missed, condition }) => condition && missed < 2)),
-    silent: silent.filter(({ state }) => state !== "left").map(({ name }) => name),
+    silent: silent
+      .filter(({ state, revoked }) => state !== "left" && !revoked)
+      .map(({ name }) => name),
     changedAt: last?.at ?? null,
     spreadMs:
       last === undefined || last.seen.length < 2 ? null : (last.seen.at(-1)?.afterMs ?? null),
@@ -45,6 +47,7 @@ function rowOf(node: KnownNode, { parts, services, certificates }: Facts): NodeR
     version,
     bind,
     state,
+    revoked: node.revoked,
     leaving,
     maintenance,
     since,

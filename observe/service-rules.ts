@@ -15,6 +15,7 @@ const LOSSES: ReadonlySet<string> = new Set([
   "instance.maintenance",
   "member.dead",
   "member.left",
+  "member.revoked",
   "member.maintenance",
 ]);
 

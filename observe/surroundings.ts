@@ -19,6 +19,8 @@ export interface KnownNode {
   readonly bind: string;
   readonly link: string;
   readonly state: MemberState;
+  /** A revoked node counts as dead at once, because all others refuse it. */
+  readonly revoked: boolean;
   readonly leaving: boolean;
   readonly maintenance: boolean;
   readonly self: boolean;
@@ -63,6 +65,8 @@ export interface Moment {
   readonly offsetMs: number;
   /** This agent's own events, the oldest first. */
   readonly events: readonly ReportedEvent[];
+  /** By default, no member is. */
+  readonly isRevoked?: (member: NodeId) => boolean;
 }
 
 export function surroundingsAt(
@@ -97,7 +101,13 @@ export function nameOfMember({ name, id }: Pick<MemberView, "name" | "id">): str
 
 function nodeAt(member: MemberView, moment: Moment): KnownNode {
   const name = nameOfMember(member);
-  const past = moment.at === undefined ? undefined : memberStateAt(moment.events, name, moment.at);
+  const { at, nowMs, events, isRevoked } = moment;
+  const past = at === undefined ? undefined : memberStateAt(events, name, at);
+  const isRefused = !member.self && member.state !== "left" && isRevoked?.(member.id) === true;
+  const revokedAt = isRefused
+    ? events.findLast(({ type, subject }) => type === "member.revoked" && subject === name)?.at
+    : undefined;
+  const revoked = isRefused && (revokedAt ?? 0) <= (at ?? nowMs);
   return {
     id: member.id,
     name,
@@ -105,11 +115,12 @@ function nodeAt(member: MemberView, moment: Moment): KnownNode {
     version: member.version,
     bind: member.bind,
     link: member.link,
-    state: past?.state ?? member.state,
+    state: revoked ? "dead" : (past?.state ?? member.state),
+    revoked,
     leaving: member.leaving,
     maintenance: member.maintenance !== undefined,
     self: member.self,
-    since: past?.since ?? member.since + moment.offsetMs,
+    since: (revoked ? revokedAt : past?.since) ?? member.since + moment.offsetMs,
     startedAt: member.epoch,
   };
 }
@@ -149,6 +160,8 @@ const MEMBER_STATES: Readonly<Record<string, MemberState>> = {
   "member.suspect": "suspect",
   "member.dead": "dead",
   "member.left": "left",
+  // The name is that of its successor from then on.
+  "member.replaced": "alive",
 };
 /** In which state a member was that changed to the given one. */
 const FORMER_STATES: Readonly<Record<MemberState, MemberState>> = {

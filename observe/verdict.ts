@@ -59,6 +59,7 @@ const NAMED_MAX = 8;
 const REJECTED_SHARE_MIN = 0.1;
 const TOGETHER: Readonly<Partial<Record<Rule, string>>> = {
   dead_node: "nodes are dead",
+  revoked_node: "nodes are revoked",
   silent_node: "nodes do not answer",
   suspect_node: "nodes are suspected to be down",
   starved_node: "nodes are short of CPU time",

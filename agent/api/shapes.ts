@@ -6,6 +6,7 @@ import { actorTypeOf } from "../../core/actors/definition.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { Millis } from "../../core/types.ts";
 import type { InstanceView, MemberView, ServiceView } from "../../core/view.ts";
+import { Standings } from "../../observe/standing.ts";
 import { describeTarget } from "../registrations/registration.ts";
 import type { RegisteredInstance } from "../registrations/row.ts";
 import type { LocalNode } from "./node.ts";
@@ -24,6 +25,8 @@ export type MemberShape = Omit<MemberView, "state" | "since" | "maintenance"> &
     readonly expired: boolean;
     /** Its certificate was revoked: other members refuse it for good. */
     readonly revoked: boolean;
+    /** It is gone, and a member with another id has started under its name. */
+    readonly replaced: boolean;
     /** ISO 8601; null if this agent does not have the certificate. */
     readonly certificateExpiresAt: string | null;
   };
@@ -81,12 +84,14 @@ export interface LocalInstanceShape {
 
 /** This agent first, then by name and id. */
 export function membersShape(node: LocalNode): MemberShape[] {
-  return [...node.view().members.values()]
+  const view = node.view();
+  const standings = new Standings(view, node.isRevoked);
+  return [...view.members.values()]
     .sort(compareMembers)
-    .map((member) => memberShape(member, node));
+    .map((member) => memberShape(member, node, standings));
 }
 
-function memberShape(member: MemberView, node: LocalNode): MemberShape {
+function memberShape(member: MemberView, node: LocalNode, standings: Standings): MemberShape {
   const end = node.certificateEnd(member.id);
   return {
     name: member.name,
@@ -104,6 +109,7 @@ function memberShape(member: MemberView, node: LocalNode): MemberShape {
     sinceMs: elapsed(member.since, node.now()),
     expired: end !== undefined && end <= node.wall(),
     revoked: node.isRevoked(member.id),
+    replaced: standings.isReplaced(member.id),
     certificateExpiresAt: end === undefined ? null : new Date(end).toISOString(),
     ...maintenanceShape(member.maintenance),
   };
@@ -238,8 +244,7 @@ function checkShape(instance: RegisteredInstance, now: Millis): CheckShape | und
 
 export function statusShape(node: LocalNode): Record<string, unknown> {
   const view = node.view();
-  const members = { alive: 0, suspect: 0, dead: 0, left: 0 };
-  for (const member of view.members.values()) members[member.state] += 1;
+  const members = new Standings(view, node.isRevoked).counts();
   const status = node.status();
   const { uptimeMs } = status;
   return { ...status, uptimeMs: Math.round(uptimeMs), members, services: view.services.size };

@@ -37,12 +37,7 @@ export function createLocalNode(agent: Agent): LocalNode {
       readKeptCertificate(node.directory.get(member)?.certificate)?.notAfter as
         | WallMillis
         | undefined,
-    isRevoked: (member) => {
-      const certificate = readKeptCertificate(node.directory.get(member)?.certificate);
-      if (certificate === undefined) return false;
-      const { authority, serial } = certificate;
-      return parts.trust.revocations.has(authority, serial, clock.wall());
-    },
+    isRevoked: parts.isRevoked,
     status: () => status(agent),
     breaker: (instance) => parts.data.breakerOf(instance),
     localInstance: (service, id) => registrations.get(service, id),

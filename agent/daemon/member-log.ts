@@ -30,6 +30,13 @@ export class MemberLog {
     }
   }
 
+  /** Takes the place of the lines that would call the member suspect and dead. */
+  onDismissed(peer: string, standing: "revoked" | "replaced"): void {
+    const logger = this.#log.component("membership");
+    if (standing === "revoked") logger.warn({ peer }, `member ${peer} revoked: it is refused`);
+    else logger.info({ peer }, `member ${peer} replaced: another agent has started under its name`);
+  }
+
   onEvent(event: MemberEvent): void {
     if (event.kind === "joined" && !this.nameOf(event.peer)) this.#newcomers.set(event.peer, event);
     else this.#tell(event);

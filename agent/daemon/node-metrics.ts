@@ -17,9 +17,9 @@ const VERSIONS = { version: VERSION, nodeVersion: process.version };
 export function measureNode(
   registry: MetricsRegistry,
   node: MeshNode<LocalInstance>,
-  { data, planes, watch }: Pick<AgentParts, "data" | "planes" | "watch">,
+  { data, planes, watch, isRevoked }: Pick<AgentParts, "data" | "planes" | "watch" | "isRevoked">,
 ): void {
-  createMeshMetrics(registry, meshSources(node, data, planes), VERSIONS);
+  createMeshMetrics(registry, { ...meshSources(node, data, planes), isRevoked }, VERSIONS);
   createVerdictMetrics(registry, () => watch.ownVerdict());
   createLimitMetrics(registry, () => data.limits());
   // Admission control remembers instances that are gone, which would bring their series back.
@@ -39,7 +39,11 @@ export function measureNode(
   });
 }
 
-function meshSources(node: MeshNode<LocalInstance>, data: DataState, planes: Planes): MeshSources {
+function meshSources(
+  node: MeshNode<LocalInstance>,
+  data: DataState,
+  planes: Planes,
+): Omit<MeshSources, "isRevoked"> {
   return {
     view: () => node.view(),
     backendsOf: (service) => node.routing.backendsOf(service),

@@ -16,7 +16,7 @@ import { createAccessLog } from "../telemetry/access-log.ts";
 import type { EventBus } from "../telemetry/events.ts";
 import type { Log } from "../telemetry/log.ts";
 import { createRequestMetrics } from "../telemetry/request-metrics.ts";
-import { instanceSubject, ViewEvents } from "../telemetry/view-events.ts";
+import { instanceSubject, type Publish, ViewEvents } from "../telemetry/view-events.ts";
 import { DialLog } from "./dial-log.ts";
 import { MemberLog } from "./member-log.ts";
 import type { AgentParts, EarlyParts, ServicePorts } from "./parts.ts";
@@ -33,7 +33,7 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
   const membership = log.component("membership");
   const dialLog = new DialLog(membership);
   const members = new MemberLog(log);
-  const viewEvents = createViewEvents(parts);
+  const viewEvents = createViewEvents(parts, members);
   return {
     onView: (view, former) => {
       members.onView(view);
@@ -47,7 +47,8 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
       }
     },
     onMemberEvent: (event) => {
-      members.onEvent(event);
+      const isSilence = event.kind === "suspect" || event.kind === "dead";
+      if (!isSilence || !viewEvents.isDismissed(event.peer)) members.onEvent(event);
       if (event.kind === "duplicate_identity") onDuplicate(parts);
       if (event.kind === "forgotten") meshCache.forget(event.peer);
     },
@@ -55,7 +56,10 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
     onDocument: (owner, message, part) => meshCache.keepStatement(owner, message, part),
     onPolicies: () => void ports().gateways.update(),
     onPolicy: (hash, message) => state.keepPolicy(hash, message),
-    onRevocations: () => enforceRevocations(parts),
+    onRevocations: () => {
+      enforceRevocations(parts);
+      viewEvents.onRevocations();
+    },
     onRefused: (peer, why) => membership.warn({ peer }, `refused a message from ${peer}: ${why}`),
     onDirectoryReport: (report) => {
       logReport(report, log);
@@ -83,12 +87,19 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
   };
 }
 
-function createViewEvents({ events, meshCache, opened }: EarlyParts): ViewEvents {
+function createViewEvents(parts: EarlyParts, members: MemberLog): ViewEvents {
+  const { events, meshCache, opened, isRevoked } = parts;
   let isStarting = true;
   void opened.promise.then(() => {
     isStarting = false;
   });
-  return new ViewEvents((type, subject) => events.publish(type, subject), {
+  const publish: Publish = (type, subject) => {
+    events.publish(type, subject);
+    if (type === "member.revoked") members.onDismissed(subject.memberId ?? "", "revoked");
+    if (type === "member.replaced") members.onDismissed(subject.memberId ?? "", "replaced");
+  };
+  return new ViewEvents(publish, {
+    isRevoked,
     isStarting: () => isStarting,
     acquaintances: meshCache.peers().map(({ id }) => id),
   });

@@ -1,6 +1,8 @@
 /** Accepts lists of revoked certificates from operators, and enforces those that are in force in the mesh. */
 import { GrapevineError } from "../../core/errors.ts";
+import { readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { AgentParts, EarlyParts } from "./parts.ts";
+import type { Trust } from "./trust.ts";
 
 /** Resolves with false if the list is not newer than the one in force. Rejects with `forbidden` or `storage_failed`. */
 export async function revoke(parts: AgentParts, list: Uint8Array): Promise<boolean> {
@@ -25,6 +27,12 @@ export function enforceRevocations(parts: EarlyParts): void {
   keep(parts).catch((error: unknown) => {
     log.component("storage").error({ error }, "cannot store which certificates were revoked");
   });
+}
+
+export function isRevoked(bytes: Uint8Array | undefined, trust: Trust, wallMs: number): boolean {
+  const certificate = readKeptCertificate(bytes);
+  if (certificate === undefined) return false;
+  return trust.revocations.has(certificate.authority, certificate.serial, wallMs);
 }
 
 function keep({ state, trust }: EarlyParts): Promise<void> {

@@ -16,6 +16,7 @@ import { BUCKETS } from "../../observe/history.ts";
 import { Merged } from "../../observe/merged.ts";
 import type { Part } from "../../observe/part.ts";
 import {
+  type AgentReport,
   type Condition,
   composeReport,
   decodeQuestion,
@@ -26,6 +27,7 @@ import {
   readReportQuestion,
 } from "../../observe/report.ts";
 import type { Roster } from "../../observe/roster.ts";
+import { Standings } from "../../observe/standing.ts";
 import { nameOfMember, surroundingsAt } from "../../observe/surroundings.ts";
 import { type Asker, ask, forEachPeer, peersOf } from "./ask.ts";
 
@@ -50,6 +52,7 @@ export interface WatchSources extends Asker {
   /** This agent's own events after the given number, the oldest first. */
   readonly eventsAfter: (seq: number) => readonly ReportedEvent[];
   readonly validityOf: (member: NodeId) => Validity | undefined;
+  readonly isRevoked: (member: NodeId) => boolean;
   readonly drills: () => readonly Drill[];
   readonly policiesOf: (service: string) => ServiceDetail["policies"];
   /** The answer to a peer's query of another kind, if it is supported. */
@@ -66,6 +69,8 @@ export class MeshWatch {
   #interestUntil = 0;
   #timer: Timer | undefined;
   #notAsked = 0;
+  /** As of the last round or answer. */
+  #standings: Standings | undefined;
   #latest: { readonly answers: Answers; readonly at: Millis } | undefined;
   #answeredIn = { second: 0, count: 0 };
 
@@ -144,11 +149,11 @@ export class MeshWatch {
   }
 
   #answer(merged: Merged, at: number | undefined): Answers {
-    const { clock, view, roster, validityOf, policiesOf, eventsAfter, drills } = this.#sources;
+    const { clock, roster, validityOf, policiesOf, eventsAfter, drills, isRevoked } = this.#sources;
     const nowMs = clock.wall();
     merged.advance(nowMs);
-    const present = view();
-    const moment = { at, nowMs, offsetMs: nowMs - clock.now(), events: eventsAfter(0) };
+    const present = this.#retainCurrent(merged);
+    const moment = { at, nowMs, offsetMs: nowMs - clock.now(), events: eventsAfter(0), isRevoked };
     const certificates = new Map<string, Validity>();
     for (const member of present.members.values()) {
       const validity = validityOf(member.id);
@@ -174,9 +179,12 @@ export class MeshWatch {
       .map((member) => {
         const name = nameOfMember(member);
         const part = parts.get(name);
-        const isDead = member.state === "dead";
+        const isRevoked = !member.self && this.#sources.isRevoked(member.id);
+        const isDead = isRevoked || member.state === "dead";
         const answered = !isDead && part?.condition !== undefined && part.missed === 0;
-        const why = isDead ? "it is dead" : (part?.why ?? "it was not asked");
+        const why = isDead
+          ? `it is ${isRevoked ? "revoked" : "dead"}`
+          : (part?.why ?? "it was not asked");
         return { agent: name, answered, why: answered ? "" : why };
       })
       .sort((one, other) => (one.agent < other.agent ? -1 : 1));
@@ -208,12 +216,23 @@ export class MeshWatch {
 
   async #askAll(): Promise<void> {
     const merged = this.#merged;
+    const { peers, notAsked } = peersOf(this.#retainCurrent(merged));
     this.#addSelf(merged);
-    const view = this.#sources.view();
-    merged.retain((agent) => view.members.has(agent) && view.members.get(agent)?.state !== "left");
-    const { peers, notAsked } = peersOf(view);
     this.#notAsked = notAsked;
     await forEachPeer(peers, (peer) => this.#askPeer(merged, peer));
+  }
+
+  /** Forgets the reports of members that have left or were replaced; returns the view without the latter. */
+  #retainCurrent(merged: Merged): MeshView {
+    this.#standings = new Standings(this.#sources.view(), this.#sources.isRevoked);
+    const view = this.#standings.currentView();
+    merged.retain((agent) => view.members.has(agent) && view.members.get(agent)?.state !== "left");
+    return view;
+  }
+
+  /** Agents of all versions doubt revoked and replaced members, so those doubts are removed here. */
+  #withOpenDoubts(report: AgentReport): AgentReport {
+    return { ...report, doubts: this.#standings?.openDoubts(report.doubts) ?? report.doubts };
   }
 
   async #askPeer(merged: Merged, peer: MemberView): Promise<void> {
@@ -229,7 +248,7 @@ export class MeshWatch {
     const answer = await ask(this.#sources, peer, part.question());
     const { reply, isUnknown, why, atMs, doubtMs } = answer;
     const report = reply === undefined ? undefined : decodeReport(reply);
-    if (report !== undefined) merged.add(part, report, atMs, doubtMs);
+    if (report !== undefined) merged.add(part, this.#withOpenDoubts(report), atMs, doubtMs);
     else if (isUnknown || reply !== undefined) {
       part.decline("its version does not support this query");
     } else part.miss(why, atMs - doubtMs);
@@ -249,7 +268,7 @@ export class MeshWatch {
       const question = part.question();
       const known = from === 0 ? question : { ...question, next: from };
       const report = composeReport(known, condition(), this.#reportSource, bytesMax);
-      merged.add(part, report, clock.wall(), 0);
+      merged.add(part, this.#withOpenDoubts(report), clock.wall(), 0);
       hasMoreFlows = report.hasMoreFlows;
     }
   }

@@ -120,8 +120,10 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
     condition: () => ownCondition(sources),
     eventsAfter: (seq) => reportedAfter(events, seq),
     validityOf: certificateOf,
+    isRevoked: parts.isRevoked,
     drills: () => node.protection.faults.active,
-    policiesOf: (service) => policiesInForce(service as ServiceKey, {
+    policiesOf: (service) =>
+      policiesInForce(service as ServiceKey, {
         routing: node.routing,
         faults: node.protection.faults.active,
         settingsOf: (key, parent) => node.serviceSettings.find(key, parent),

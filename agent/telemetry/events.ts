@@ -13,6 +13,8 @@ export type MeshEventType =
   | "member.suspect"
   | "member.dead"
   | "member.left"
+  | "member.revoked"
+  | "member.replaced"
   | "member.leaving"
   | "member.maintenance"
   | "member.resumed"

@@ -3,15 +3,16 @@
  * scrape, so changes between scrapes cost nothing.
  */
 import type { BreakerState } from "../../core/router/policy.ts";
-import type { MemberState, ServiceKey } from "../../core/types.ts";
+import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { MeshView, ServiceView } from "../../core/view.ts";
+import { Standings } from "../../observe/standing.ts";
 import type { MetricsRegistry } from "./metrics.ts";
 
-const MEMBER_STATES: readonly MemberState[] = ["alive", "suspect", "dead", "left"];
 const BREAKER_STATES: readonly BreakerState[] = ["closed", "half-open", "open"];
 
 export interface MeshSources {
   view(): MeshView;
+  isRevoked(member: NodeId): boolean;
   /** The services to which the routes of this one send its requests. */
   backendsOf(service: ServiceKey): readonly ServiceKey[];
   /** Requests in flight, by "namespace/name" or "outside". */
@@ -66,8 +67,9 @@ function gaugeMembers(registry: MetricsRegistry, sources: MeshSources): void {
     .with();
   registry.beforeScrape(() => {
     const view = sources.view();
-    const { counts, leavers, maintained } = countMembers(view);
-    for (const state of MEMBER_STATES) members.with(state).set(counts[state]);
+    const counts = new Standings(view, sources.isRevoked).counts();
+    for (const [state, count] of Object.entries(counts)) members.with(state).set(count);
+    const { leavers, maintained } = countMembers(view);
     leaving.set(leavers);
     inMaintenance.set(maintained);
     viewVersion.set(view.version);
@@ -141,16 +143,14 @@ function gaugeTraffic(registry: MetricsRegistry, sources: MeshSources): void {
 }
 
 function countMembers(view: MeshView) {
-  const counts: Record<MemberState, number> = { alive: 0, suspect: 0, dead: 0, left: 0 };
   let leavers = 0;
   let maintained = 0;
   for (const member of view.members.values()) {
-    counts[member.state] += 1;
     if (member.leaving) leavers += 1;
     const isUp = member.state === "alive" || member.state === "suspect";
     if (isUp && member.maintenance !== undefined) maintained += 1;
   }
-  return { counts, leavers, maintained };
+  return { leavers, maintained };
 }
 
 function countBreakers(sources: MeshSources): Map<string, Record<BreakerState, number>> {

@@ -5,6 +5,7 @@
 import type { NodeId } from "../../core/types.ts";
 import type { InstanceView, MemberView, MeshView } from "../../core/view.ts";
 import { FOUND_DETAIL } from "../../observe/changes.ts";
+import { type Standing, Standings } from "../../observe/standing.ts";
 import type { MeshEventSubject, MeshEventType } from "./events.ts";
 
 export type Publish = (type: MeshEventType, subject: MeshEventSubject) => void;
@@ -19,6 +20,7 @@ const DATING: ReadonlySet<MeshEventType> = new Set([
 export interface ViewEventSources {
   /** The agent is still learning what the mesh looked like before it started. */
   isStarting(): boolean;
+  isRevoked(member: NodeId): boolean;
   /** The members that an earlier run of this agent knew. */
   readonly acquaintances: Iterable<NodeId>;
 }
@@ -30,6 +32,9 @@ export class ViewEvents {
   readonly #awaited: Set<NodeId>;
   /** Those that appear in the view that is being compared. */
   readonly #found = new Set<NodeId>();
+  /** The members that were last reported as revoked or replaced. Bounded by the members in the view. */
+  readonly #dismissed = new Map<NodeId, Standing>();
+  #view: MeshView | undefined;
   /**
    * The instances of members that are dead or have left. They are not deregistered, because they
    * return with their member. Bounded by the members in the view.
@@ -45,20 +50,36 @@ export class ViewEvents {
   /** Publishes the differences, members first, in the order of the newer view. */
   onView(after: MeshView, before: MeshView): void {
     this.#found.clear();
+    this.#view = after;
     if (before.members !== after.members) {
+      const standings = new Standings(after, this.#sources.isRevoked);
       for (const member of after.members.values()) {
         if (member.name !== "" && this.#awaited.delete(member.id)) this.#found.add(member.id);
-        this.#publishMember(before.members.get(member.id), member);
+        this.#publishMember(before.members.get(member.id), member, standings.of(member));
       }
+      this.#publishDismissals(after, standings);
     }
     if (before.services !== after.services) this.#publishServices(before, after);
     if (before.members === after.members) return;
     for (const member of before.members.values()) {
       if (after.members.has(member.id)) continue;
       this.#away.delete(member.id);
+      this.#dismissed.delete(member.id);
       this.#publish(member.id, "member.forgotten", memberSubject(member));
     }
     this.#publishNotReturned(after);
+  }
+
+  /** A revocation does not change the view until the member has missed some probes. */
+  onRevocations(): void {
+    if (this.#view === undefined) return;
+    this.#found.clear();
+    this.#publishDismissals(this.#view, new Standings(this.#view, this.#sources.isRevoked));
+  }
+
+  /** Whether the member was reported as revoked or replaced, which explains its silence. */
+  isDismissed(member: NodeId): boolean {
+    return this.#dismissed.has(member);
   }
 
   /** What an agent learns at its start has happened earlier, and the others have reported it then. */
@@ -67,9 +88,22 @@ export class ViewEvents {
     else if (DATING.has(type)) this.#onEvent(type, { ...subject, detail: FOUND_DETAIL });
   }
 
-  #publishMember(before: MemberView | undefined, after: MemberView): void {
+  #publishDismissals(view: MeshView, standings: Standings): void {
+    for (const member of view.members.values()) {
+      const standing = standings.of(member);
+      const reported = this.#dismissed.get(member.id);
+      if (standing === (reported ?? member.state)) continue;
+      if (standing === member.state) this.#dismissed.delete(member.id);
+      else this.#dismissed.set(member.id, standing);
+      this.#publish(member.id, `member.${standing}`, memberSubject(member));
+    }
+  }
+
+  #publishMember(before: MemberView | undefined, after: MemberView, standing: Standing): void {
     if (before === after) return;
-    if (!after.self) this.#publishState(before, after);
+    // A member that has said goodbye has left, whoever takes its name.
+    const isOrdinary = standing === after.state || after.state === "left";
+    if (!after.self && isOrdinary && !this.isDismissed(after.id)) this.#publishState(before, after);
     const { maintenance } = after;
     if (maintenance === before?.maintenance) return;
     const subject = memberSubject(after);

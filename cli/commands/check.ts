@@ -41,7 +41,10 @@ export const command: Command = {
     ])) as [NodeStatus, MemberShape[], { namespace: string; name: string }[], Nodes];
     const keys = services.map(({ namespace, name }) => `${namespace}/${name}`);
     const host = await checkHost(status, nodes.nodes, keys);
-    const others = members.filter(({ self, status: state }) => !self && state !== "left");
+    const others = members.filter(
+      ({ self, status: state, revoked, replaced }) =>
+        !self && state !== "left" && !revoked && !replaced,
+    );
     const peers = await Promise.all(others.map((member) => checkPeer(member, nodes)));
     const { terminal } = call;
     print(call, { host, peers }, () => formatChecks(host, peers, terminal));

@@ -7,22 +7,23 @@ import { print } from "../output.ts";
 import { formatTable } from "../text-table.ts";
 
 const WIDTH = 80;
-/** How long members that left are listed without --all. */
+/** How long members that left or were replaced are listed without --all. */
 const LEFT_SHOWN_MS = 10 * 60_000;
 
 export const command: Command = {
   path: ["members"],
   summary: "list the members of the mesh",
   details:
-    "Members that left more than ten minutes ago are listed only with --all. The table shows " +
-    "the end of each id; --json shows the full id.",
+    "Members that left more than ten minutes ago are listed only with --all, as are those that " +
+    "have been gone for as long and were replaced under their name. The table shows the end of " +
+    "each id; --json shows the full id.",
   positionals: [],
   flags: [{ name: "all", kind: "switch", summary: "include members that left long ago" }],
   examples: ["grapevine members", "grapevine members --all --json"],
   async run(call) {
     const all = (await call.agent().get("/v1/members")) as readonly MemberShape[];
-    const isShown = ({ status, sinceMs }: MemberShape) =>
-      call.values.has("all") || status !== "left" || sinceMs < LEFT_SHOWN_MS;
+    const isShown = ({ status, replaced, sinceMs }: MemberShape) =>
+      call.values.has("all") || (status !== "left" && !replaced) || sinceMs < LEFT_SHOWN_MS;
     const members = all.filter(isShown);
     return print(call, members, () =>
       formatTable(
@@ -49,8 +50,10 @@ export const command: Command = {
 };
 
 /** The most urgent state first: other members refuse one without a valid certificate. */
-function stateOf({ status, leaving, expired, revoked, maintenance }: MemberShape): string {
+function stateOf(member: MemberShape): string {
+  const { status, leaving, expired, revoked, replaced, maintenance } = member;
   if (revoked) return "revoked";
+  if (replaced) return "replaced";
   if (expired && status !== "left") return "expired";
   if (status !== "alive") return status;
   if (leaving) return "leaving";

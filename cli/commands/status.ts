@@ -16,6 +16,8 @@ type StatusShape = Omit<NodeStatus, "encryption" | "dataLoop" | "dataThreads"> &
   readonly services: number;
 };
 
+/** Shown only if there are such members. */
+const RARE_STANDINGS = ["revoked", "replaced"];
 /** By severity. */
 const LEVELS = ["warning", "critical"];
 
@@ -66,7 +68,9 @@ function rows(status: StatusShape): string[][] {
   const hasExpired = Date.parse(certificateExpiresAt) <= Date.now();
   const notReady = ["not ready", ...reasons].join(": ");
   const state = status.draining ? "leaving" : status.ready ? "ready" : notReady;
-  const counts = Object.entries(members).map(([word, count]) => `${count} ${word}`);
+  const counts = Object.entries(members)
+    .filter(([word, count]) => count > 0 || !RARE_STANDINGS.includes(word))
+    .map(([word, count]) => `${count} ${word}`);
   return [
     [
       "agent",

@@ -88,12 +88,18 @@ function Square({ nodes, views }: Pick<Answer, "nodes" | "views">) {
             return (
               <tr key={observer}>
                 <th scope="row">{observer}</th>
-                {nodes.map(({ name }) => {
+                {nodes.map(({ name, revoked }) => {
                   if (doubts === undefined) return <td key={name} class="mute" title="no answer" />;
                   if (name === observer)
                     return (
                       <td key={name} class="self">
                         self
+                      </td>
+                    );
+                  if (revoked)
+                    return (
+                      <td key={name} class="warning">
+                        revoked
                       </td>
                     );
                   const state = doubts.find((doubt) => doubt.name === name)?.state ?? "alive";
@@ -183,7 +189,7 @@ function Table({ nodes }: { readonly nodes: readonly NodeRow[] }) {
 }
 
 function NodeLine({ node }: { readonly node: NodeRow }) {
-  const { state, leaving, maintenance, delayMs, certificateEnd } = node;
+  const { state, revoked, leaving, maintenance, delayMs, certificateEnd } = node;
   const word = state === "alive" && leaving ? "leaving" : maintenance ? "maintenance" : state;
   const leftMs = certificateEnd === null ? null : certificateEnd - Date.now();
   return (
@@ -192,7 +198,7 @@ function NodeLine({ node }: { readonly node: NodeRow }) {
         <b>{node.name}</b>
       </td>
       <td>
-        <State level={LEVELS[state]} text={word} />
+        <State level={revoked ? "warning" : LEVELS[state]} text={revoked ? "revoked" : word} />
       </td>
       <td>
         <time>{formatClock(node.since)}</time>

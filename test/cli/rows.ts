@@ -15,6 +15,7 @@ export const MEMBER = {
   sinceMs: 61_000,
   expired: false,
   revoked: false,
+  replaced: false,
   certificateExpiresAt: "2100-01-01T00:00:00.000Z",
 };
 export const INSTANCE = {

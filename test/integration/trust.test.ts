@@ -251,6 +251,8 @@ describe.concurrent("a certificate", () => {
       async () => (await fleet.command(a, ["members"])).stdout,
       (table) => /^stolen +revoked /m.test(table),
     );
+    expect((await fleet.command(a, ["status"])).stdout).toContain("Node stolen is revoked");
+    expect(a.log()).toContain("member stolen revoked");
     await eventually(
       "its own status says so",
       10_000,

@@ -27,7 +27,11 @@ function metricNames(): Set<string> {
   const none = () => [];
   const view = () => ({ version: 1, members: new Map(), services: new Map() }) as never;
   const counts = { view, inFlight: none, breakers: none, links: () => 0, connections: () => 0 };
-  createMeshMetrics(registry, { ...counts, backendsOf: none }, { version: "", nodeVersion: "" });
+  createMeshMetrics(
+    registry,
+    { ...counts, backendsOf: none, isRevoked: () => false },
+    { version: "", nodeVersion: "" },
+  );
   createProcessMetrics(registry);
   createRequestMetrics(registry);
   createCallMetrics(registry);

@@ -59,7 +59,7 @@ describe("queries to the API", () => {
     expect(json.map((member: { name: string }) => member.name)).toEqual(["a", "b", "c"]);
     const keys =
       "name id status leaving self bind link zone region epoch incarnation version sinceMs " +
-      "expired revoked certificateExpiresAt";
+      "expired revoked replaced certificateExpiresAt";
     expect(Object.keys(json[0])).toEqual(keys.split(" "));
     expect(json[1]).toMatchObject({ status: "suspect", self: false, sinceMs: expect.any(Number) });
     expect(json[1].sinceMs).toBeLessThan(10_000);
@@ -124,7 +124,7 @@ describe("queries to the API", () => {
       name: "a",
       uptimeMs: 12,
       ready: true,
-      members: { alive: 1, suspect: 1, dead: 1, left: 0 },
+      members: { alive: 1, suspect: 1, dead: 1, left: 0, revoked: 0, replaced: 0 },
       services: 2,
       links: 2,
     });

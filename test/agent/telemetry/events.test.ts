@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { EventBus } from "../../../agent/telemetry/events.ts";
 import { type ViewEventSources, ViewEvents } from "../../../agent/telemetry/view-events.ts";
-import type { MeshView } from "../../../core/view.ts";
+import type { MemberView, MeshView } from "../../../core/view.ts";
 import { FOUND_DETAIL } from "../../../observe/changes.ts";
 import { instanceView, memberView, meshView, nodeId } from "../views.ts";
 
@@ -17,7 +17,7 @@ function changesWith(sources: Partial<ViewEventSources>, views: readonly MeshVie
       const note = detail === FOUND_DETAIL ? " (found)" : "";
       found.push(`${type} ${member ?? `${service}/${instance}@${agent}`}${note}`);
     },
-    { isStarting: () => false, acquaintances: [], ...sources },
+    { isStarting: () => false, isRevoked: () => false, acquaintances: [], ...sources },
   );
   for (const [at, view] of views.entries()) {
     if (at > 0) events.onView(view, views[at - 1] as MeshView);
@@ -215,5 +215,39 @@ describe("events about what is not new", () => {
       "instance.registered default/web/one@b",
       "instance.deregistered default/web/one@b",
     ]);
+  });
+});
+
+describe("events about a member that is gone for a known reason", () => {
+  const successor = memberView("b", { id: nodeId("new"), epoch: 2 });
+  const [suspect, dead] = [
+    memberView("b", { state: "suspect" }),
+    memberView("b", { state: "dead" }),
+  ];
+  const views = (...stages: MemberView[][]) =>
+    stages.map((members) => meshView({ members: [self, ...members] }));
+
+  it("do not call a name dead that its successor has taken", () => {
+    const fast = views([b], [b, successor], [suspect, successor], [dead, successor]);
+    expect(changes(...fast)).toEqual(["member.joined b", "member.replaced b"]);
+    const slow = views([b], [dead], [dead, successor], [dead, { ...successor, state: "dead" }]);
+    expect(changes(...slow)).toEqual([
+      "member.dead b",
+      "member.joined b",
+      "member.replaced b",
+      "member.dead b",
+    ]);
+  });
+
+  it("call a member alive again that only shares its name", () => {
+    expect(changes(...views([b, successor], [suspect, successor], [b, successor]))).toEqual([
+      "member.replaced b",
+      "member.alive b",
+    ]);
+  });
+
+  it("call a revoked member revoked, once", () => {
+    const isRevoked = (id: string) => id === b.id;
+    expect(changesWith({ isRevoked }, views([b], [suspect], [dead]))).toEqual(["member.revoked b"]);
   });
 });

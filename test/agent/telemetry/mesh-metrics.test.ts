@@ -3,7 +3,7 @@ import { createMeshMetrics, type MeshSources } from "../../../agent/telemetry/me
 import { MetricsRegistry } from "../../../agent/telemetry/metrics.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import type { MeshView, ServiceView } from "../../../core/view.ts";
-import { meshView } from "../views.ts";
+import { memberView, meshView, nodeId } from "../views.ts";
 
 const SHOP = "default/shop" as ServiceKey;
 const SHOP_V2 = "default/shop-v2" as ServiceKey;
@@ -14,7 +14,7 @@ function scrape(view: MeshView, changes: Partial<MeshSources>): string {
   const sources = { view: () => view, backendsOf: none, inFlight: none, breakers: none };
   const counts = { links: () => 0, connections: () => 0 };
   const build = { version: "", nodeVersion: "" };
-  createMeshMetrics(registry, { ...sources, ...counts, ...changes }, build);
+  createMeshMetrics(registry, { ...sources, ...counts, isRevoked: () => false, ...changes }, build);
   return registry.expose();
 }
 
@@ -37,4 +37,19 @@ describe("a service without instances", () => {
     const text = scrape(view, { backendsOf: () => backends });
     expect(text.includes(`grapevine_instances{service="${SHOP}",health="passing"} 0`)).toBe(has);
   });
+});
+
+it("counts revoked and replaced members apart from the dead ones, which raise an alert", () => {
+  const members = [
+    memberView("a", { self: true }),
+    memberView("b", { id: nodeId("old"), state: "dead" }),
+    memberView("b", { epoch: 2 }),
+    memberView("c", { state: "dead" }),
+  ];
+  const text = scrape(meshView({ members }), { isRevoked: (id) => id === nodeId("c") });
+  expect(text.match(/(?<=^grapevine_members\{state=).* [1-9]/gm)).toEqual([
+    '"alive"} 2',
+    '"revoked"} 1',
+    '"replaced"} 1',
+  ]);
 });

@@ -159,6 +159,7 @@ describe("the agent's metrics", () => {
       {
         view: () => view,
         backendsOf: () => [],
+        isRevoked: () => false,
         inFlight: () => [{ service: "default/web", count: 3 }],
         breakers: () => [
           { service: "default/web", state: "closed" },
