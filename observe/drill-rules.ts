@@ -29,7 +29,9 @@ export function blameDrill(finding: Finding, facts: Facts): Finding {
   if (service === null || !SYMPTOMS.has(rule)) return finding;
   const routes = facts.tally.routes().filter(({ backend }) => backend === service);
   const addressed = [service, ...routes.map(({ parent }) => parent)];
-  const drill = activeDrills(facts).find(({ services }) => services.some((each) => addressed.includes(each)));
+  const drill = activeDrills(facts).find(({ services }) =>
+    services.some((each) => addressed.includes(each)),
+  );
   if (drill === undefined) return finding;
   const reason = `Fault ${drill.name} is the likely cause: ${drill.effect}.`;
   return { ...finding, reason, remedy: remedyOf(drill) };

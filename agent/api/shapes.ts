@@ -2,10 +2,12 @@
  * The JSON of the local API, on which scripts rely. Each function builds one documented shape; ages
  * are in milliseconds.
  */
+
 import { actorTypeOf } from "../../core/actors/definition.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { Millis } from "../../core/types.ts";
 import type { InstanceView, MemberView, ServiceView } from "../../core/view.ts";
+import { portsOf } from "../../core/view.ts";
 import { Standings } from "../../observe/standing.ts";
 import { describeTarget } from "../registrations/registration.ts";
 import type { RegisteredInstance } from "../registrations/row.ts";
@@ -39,6 +41,8 @@ export interface CheckShape {
 }
 
 export interface InstanceShape extends MaintenanceShape {
+  /** The service that registered it, if a selector has added it to this one. */
+  readonly registeredAs?: string;
   readonly id: string;
   readonly agent: string;
   readonly address: string;
@@ -136,7 +140,7 @@ export function servicesShape(node: LocalNode): ServiceShape[] {
 
 export function serviceShape(service: ServiceView, node: LocalNode): ServiceShape {
   const { namespace, name, protocol, instances } = service;
-  const ports = new Set(instances.flatMap((instance) => instance.ports));
+  const ports = portsOf(service);
   return {
     namespace,
     name,
@@ -191,7 +195,8 @@ export function actorsShape(node: LocalNode): ActorTypeShape[] {
 function instanceShape(instance: InstanceView, node: LocalNode): InstanceShape {
   const { id, agent, agentName, service } = instance;
   const now = node.now();
-  const local = agent === node.view().self ? node.localInstance(service, id) : undefined;
+  const own = instance.registered ?? instance;
+  const local = agent === node.view().self ? node.localInstance(own.service, own.id) : undefined;
   const check = local === undefined ? undefined : checkShape(local, now);
   return {
     id,
@@ -205,6 +210,7 @@ function instanceShape(instance: InstanceView, node: LocalNode): InstanceShape {
     breaker: node.breaker(instance),
     zone: instance.zone,
     conflict: instance.conflict,
+    ...(own.service === service ? {} : { registeredAs: own.service }),
     ...maintenanceShape(instance.maintenance),
     ...(check === undefined ? {} : { check }),
   };

@@ -49,7 +49,10 @@ export function policiesInForce(service: ServiceKey, tables: PolicyTables): Poli
 function protectionRows(service: ServiceKey, tables: PolicyTables): Policies {
   const faults = tables.faults.filter(({ services }) => services.includes(service));
   return [
-    ...tables.accessOf(service).flatMap(describeAccess).map((value) => ({ name: "Access", value })),
+    ...tables
+      .accessOf(service)
+      .flatMap(describeAccess)
+      .map((value) => ({ name: "Access", value })),
     ...tables.limitsOf(service).map((limit) => ({ name: "Limit", value: describeLimit(limit) })),
     ...faults.map(({ name, effect }) => ({ name: "Fault", value: `Fault ${name}: ${effect}` })),
   ];

@@ -8,9 +8,17 @@ import type { Route } from "../../policies/routes/route.ts";
 
 /** `service`: the parent on whose page the rule is shown. */
 export function describeRule(route: Route, at: number, service: ServiceKey): string {
-  const { backendRefs = [], filters = [], timeouts = {}, retry, sessionPersistence } = route.rules[at] ?? {};
+  const {
+    backendRefs = [],
+    filters = [],
+    timeouts = {},
+    retry,
+    sessionPersistence,
+  } = route.rules[at] ?? {};
   const total = backendRefs.reduce((sum, { weight = 1 }) => sum + weight, 0);
-  const split = backendRefs.map(({ name, weight = 1 }) => `${name} ${formatShare(weight / (total || 1))}`);
+  const split = backendRefs.map(
+    ({ name, weight = 1 }) => `${name} ${formatShare(weight / (total || 1))}`,
+  );
   const { namespace } = route.document;
   const parts = [
     split.join(", "),
@@ -29,7 +37,9 @@ export function describeAccess(policy: PolicyDocument): readonly string[] {
   const dryRun = (policy.object["spec"] as { dryRun?: unknown } | undefined)?.dryRun === true;
   const rules = rulesOf(policy).map(({ name, conditions }) => `${name}: ${conditions}`);
   const closed = `AccessPolicy ${policy.namespace}/${policy.name}: refuses what no other policy allows`;
-  return (rules.length === 0 ? [closed] : rules).map((text) => (dryRun ? `${text} (dry run)` : text));
+  return (rules.length === 0 ? [closed] : rules).map((text) =>
+    dryRun ? `${text} (dry run)` : text,
+  );
 }
 
 export function describeLimit({ namespace, name, object }: PolicyDocument): string {
@@ -37,7 +47,9 @@ export function describeLimit({ namespace, name, object }: PolicyDocument): stri
   const { requests, bytes, concurrent, interval = "1s" } = limit;
   const whose = per && (per.header ?? (per.caller === undefined ? "address" : "caller"));
   const parts = [
-    requests === undefined ? "" : `${requests} requests per ${interval}${whose ? ` from each ${whose}` : ""}`,
+    requests === undefined
+      ? ""
+      : `${requests} requests per ${interval}${whose ? ` from each ${whose}` : ""}`,
     concurrent === undefined ? "" : `${concurrent} at a time`,
     bytes === undefined ? "" : `${bytes} bytes per ${interval}`,
   ].filter((part) => part !== "");

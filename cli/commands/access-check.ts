@@ -1,8 +1,10 @@
 /** `grapevine access check`: whether a call would be admitted, and by which rule. */
+
 import type { PolicyObject } from "../../core/policy.ts";
-import { type Call, type Command, usageError } from "../command.ts";
+import type { ServiceKey } from "../../core/types.ts";
+import { type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
-import { FILE_FLAGS, readPolicyFiles } from "../policy-files.ts";
+import { FILE_FLAGS, readPolicyFiles, warn } from "../policy-files.ts";
 import { readServiceName } from "../service-names.ts";
 
 const CALLER = /^(?:node:[a-z0-9-]{1,63}|[a-z0-9-]{1,63}\/[a-z0-9-]{1,63})$/;
@@ -10,13 +12,14 @@ const CALLER = /^(?:node:[a-z0-9-]{1,63}|[a-z0-9-]{1,63}\/[a-z0-9-]{1,63})$/;
 interface ServiceRow {
   readonly namespace: string;
   readonly name: string;
+  readonly instances: readonly { readonly registeredAs?: ServiceKey }[];
 }
 
 export const command: Command = {
   path: ["access", "check"],
   summary: "check whether a call would be admitted, and by which rule",
   details:
-    "Uses the policies in force; those in --file replace the ones with the same names. Exits " +
+    "Uses the policies in force, also of the backends that routes and selectors lead to; those in --file replace the ones with the same names. Exits " +
     "with 1 if the call would be refused. Without METHOD and PATH, it checks a TCP connection; " +
     "with METHOD alone, an actor call.",
   positionals: [
@@ -54,13 +57,20 @@ export const command: Command = {
     const { namespace, name } = readServiceName(values.one("to") ?? "");
     const service = `${namespace}/${name}`;
     const files = values.has("file") ? (await readPolicyFiles(call)).objects : [];
-    const path = "/v1/policies?kind=AccessPolicy";
-    const inForce = (await call.agent().get(path)) as readonly PolicyObject[];
+    const inForce = (await call.agent().get("/v1/policies")) as readonly PolicyObject[];
     const { judgeSupposed } = await import("../../policies/access/supposed-call.ts");
     const [method = "", target = ""] = positionals;
     const isActorCall = method !== "" && target === "";
-    if (!isActorCall) await warnIfMissing(call, namespace, name);
-    const answer = judgeSupposed([...inForce, ...files], { from, service, method, target });
+    const services = (await call.agent().get("/v1/services")) as readonly ServiceRow[];
+    const find = (key: string) => services.find((each) => `${each.namespace}/${each.name}` === key);
+    if (!isActorCall && find(service) === undefined) warn(call, `no agent offers ${service}`);
+    const registeredAs = (key: string) =>
+      (find(key)?.instances ?? []).flatMap((each) => each.registeredAs ?? []);
+    const answer = judgeSupposed(
+      [...inForce, ...files],
+      { from, service, method, target },
+      registeredAs,
+    );
     const { isAdmitted, rule, dryRun } = answer;
     print(call, { from, to: service, ...answer }, () => {
       const verdict = isAdmitted ? "admitted" : "refused";
@@ -70,9 +80,3 @@ export const command: Command = {
     return isAdmitted ? 0 : 1;
   },
 };
-
-async function warnIfMissing(call: Call, namespace: string, name: string): Promise<void> {
-  const services = (await call.agent().get("/v1/services")) as readonly ServiceRow[];
-  if (services.some((each) => each.namespace === namespace && each.name === name)) return;
-  call.terminal.err(`grapevine: warning: no agent offers ${namespace}/${name}\n`);
-}

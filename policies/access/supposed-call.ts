@@ -1,9 +1,14 @@
 /** Evaluates a hypothetical call, so that policies can be tested before they are applied. */
+import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument, PolicyObject } from "../../core/policy.ts";
+import { SeededRandom } from "../../core/random.ts";
 import type { ServiceKey, WallMillis } from "../../core/types.ts";
 import { keyOfObject } from "../documents/kinds.ts";
+import { CompiledRouting } from "../routes/routing.ts";
 import { AccessTable } from "./access-table.ts";
 import type { AccessVerdict } from "./rule-set.ts";
+
+const HTTP_PORT = 80;
 
 export interface SupposedCall {
   /** "shop/web" or "node:web-17". */
@@ -20,10 +25,20 @@ export interface SupposedVerdict extends AccessVerdict {
   readonly dryRun: string | null;
 }
 
-/** If several objects have the same name, the last one applies. */
+/** A service whose policies judge the call, and the path that they see. */
+interface Stop {
+  readonly service: ServiceKey;
+  readonly path: string;
+}
+
+/**
+ * If several objects have the same name, the last one applies. A call is refused if any service
+ * that it may reach refuses it. `registeredAs`: the services whose instances a service selects.
+ */
 export function judgeSupposed(
   objects: readonly PolicyObject[],
-  { from, service, method, target }: SupposedCall,
+  call: SupposedCall,
+  registeredAs: (service: ServiceKey) => readonly ServiceKey[] = () => [],
 ): SupposedVerdict {
   const documents = new Map<string, PolicyDocument>();
   for (const object of objects) {
@@ -32,14 +47,52 @@ export function judgeSupposed(
     const document = { ...key, generation: 1, createdAt: at, acceptedAt: at, object };
     documents.set(`${key.group} ${key.kind} ${key.namespace}/${key.name}`, document);
   }
-  const access = new AccessTable(documents.values()).find(service as ServiceKey);
+  const { from, method, target } = call;
+  const table = new AccessTable(documents.values());
   const kind = method === "" ? "tcp" : target === "" ? "actor" : "http";
-  const head = { kind, method, path: target } as const;
-  const verdict = access?.enforced?.judge(from, head) ?? {
-    isAdmitted: true,
-    rule: `no AccessPolicy is enforced for ${service}`,
+  const stops = stopsOf([...documents.values()], call, registeredAs);
+  const judge = (which: "enforced" | "trial") => {
+    const verdicts = stops.flatMap(({ service, path }) => {
+      const verdict = table.find(service)?.[which]?.judge(from, { kind, method, path });
+      if (verdict === undefined || service === call.service) return verdict ?? [];
+      return { ...verdict, rule: `${verdict.rule} (at ${service})` };
+    });
+    return verdicts.find(({ isAdmitted }) => !isAdmitted) ?? verdicts[0];
   };
-  const trial = access?.trial?.judge(from, head);
+  const verdict = judge("enforced") ?? {
+    isAdmitted: true,
+    rule: `no AccessPolicy is enforced for ${call.service}`,
+  };
+  const trial = judge("trial");
   const dryRun = trial && `${trial.isAdmitted ? "admitted" : "refused"}: ${trial.rule}`;
   return { ...verdict, dryRun: dryRun ?? null };
+}
+
+/** The service that is addressed, the backends of its routes, and what their selectors match. */
+function stopsOf(
+  documents: readonly PolicyDocument[],
+  call: SupposedCall,
+  registeredAs: (service: ServiceKey) => readonly ServiceKey[],
+): readonly Stop[] {
+  const addressed = call.service as ServiceKey;
+  const routing = new CompiledRouting(documents, new SeededRandom(1));
+  const declared = (service: ServiceKey) => routing.declarations.find(({ key }) => key === service);
+  const [namespace = ""] = (call.from.includes("/") ? call.from : addressed).split("/");
+  const ports = [...(declared(addressed)?.routedPorts ?? []), HTTP_PORT];
+  const routed = ports.flatMap((port) => {
+    const table = routing.find(addressed, port, namespace);
+    if (table === undefined || (table.kind === "http" && call.target === "")) return [];
+    const { method, target } = call;
+    const request = { method, target, authority: "", port, scheme: "http", fields: [] } as const;
+    const decision = table.decide(request);
+    const path = (decision.kind === "forward" ? decision.target : undefined) ?? target;
+    return table.preview(request).services.map((service) => ({ service, path }));
+  });
+  const own = { service: addressed, path: call.target };
+  const selected = (routed.length > 0 ? routed : [own]).flatMap(({ service, path }) => {
+    const app = declared(service)?.selector?.["app"];
+    const named = app === undefined ? [] : [serviceKey(service.split("/")[0] ?? "", app)];
+    return [...named, ...registeredAs(service)].map((each) => ({ service: each, path }));
+  });
+  return [own, ...routed, ...selected];
 }

@@ -57,6 +57,7 @@ const EQUIVALENTS: readonly (readonly [RegExp, string])[] = [
   [/^Telemetry$/, "the agent's OTEL_ variables"],
   [/Route|Split|^ServiceProfile$/, "an HTTPRoute or GRPCRoute of gateway.networking.k8s.io"],
 ];
+const INBOUND_POLICY = "config.linkerd.io/default-inbound-policy";
 const ANY_EQUIVALENT = "a route, AccessPolicy, RateLimit or ServicePolicy, if one fits";
 
 /** Undefined for Grapevine's objects, and for what may be meant as one. `isNear`: a kind resembles one of them. */
@@ -76,9 +77,22 @@ export function classifyForeign(
     const message = `${system}'s ${kind} is not enforced here, and skipping it could drop protection; instead use ${instead}`;
     return { action: "refuse", message };
   }
+  if (hasInboundPolicy(input)) {
+    const message = `Linkerd's annotation ${INBOUND_POLICY} is not enforced here; remove it, and instead use an AccessPolicy, such as that of \`grapevine access default-deny\``;
+    return { action: "refuse", message };
+  }
   if (group === "") return CORE_KINDS.has(kind) ? { action: "skip", kind } : undefined;
   if (/grapevine|^gateway\.networking/.test(group)) return undefined;
   // Knative and others have a Service of their own.
   const isOurs = kind !== "Service" && (Object.hasOwn(API_VERSIONS, kind) || isNear(kind));
   return isOurs ? undefined : { action: "skip", kind };
+}
+
+/** Whether a namespace, a pod or the pods of a workload refuse callers by default. */
+function hasInboundPolicy(input: unknown): boolean {
+  const at = (...path: readonly string[]) =>
+    path.reduce((value, key) => (isRecord(value) ? value[key] : undefined), input);
+  return [[], ["spec", "template"]]
+    .map((owner) => at(...owner, "metadata", "annotations", INBOUND_POLICY))
+    .some((policy) => policy === "deny");
 }

@@ -48,14 +48,14 @@ class PortTables {
   }
 
   #tableOf(attachments: readonly Attachment[], random: Random): RouteTable | undefined {
-  const kind = winningKind(attachments.map(({ route }) => route));
-  if (kind === undefined) return undefined;
-  const routes = attachments
-    .map(({ route }) => route)
-    .filter((each) => each.document.kind === kind);
-  for (const route of routes) this.routes.add(route);
-  return TABLES[kind]([...new Set(routes)], random);
-}
+    const kind = winningKind(attachments.map(({ route }) => route));
+    if (kind === undefined) return undefined;
+    const routes = attachments
+      .map(({ route }) => route)
+      .filter((each) => each.document.kind === kind);
+    for (const route of routes) this.routes.add(route);
+    return TABLES[kind]([...new Set(routes)], random);
+  }
 }
 
 /** If routes of several kinds are attached to one port, only one kind applies. */

@@ -144,7 +144,11 @@ function readAdmission(spec: ServicePolicySpec["admission"] = {}): AdmissionSett
   };
 }
 
-function keySource({ header, cookie, query }: NonNullable<ServicePolicySpec["hashKey"]> = {}): string {
+function keySource({
+  header,
+  cookie,
+  query,
+}: NonNullable<ServicePolicySpec["hashKey"]> = {}): string {
   if (header !== undefined) return `the header ${header}`;
   if (cookie !== undefined) return `the cookie ${cookie}`;
   return query === undefined ? "the client's address" : `the query parameter ${query}`;

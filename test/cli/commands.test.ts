@@ -188,7 +188,7 @@ describe("commands for the agent", () => {
   });
 
   it.each([
-    ["join x"],
+    ["join x:y"],
     ["join 10.0.0.1:0"],
     ["forward web"],
     ["forward web x"],

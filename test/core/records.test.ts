@@ -108,6 +108,11 @@ describe("Records", () => {
     });
     fc.assert(
       fc.property(fc.array(some, { maxLength: 12 }), (all) => {
+        // A record that arrives shortly after a newer one is sorted behind it.
+        const ends = all.map(({ record }) => record.startedWallMs + record.durationMs);
+        const isLate = (end: number, at: number) =>
+          ends.slice(0, at).some((earlier) => earlier - end > 1 && earlier - end <= 1_000);
+        fc.pre(!ends.some(isLate));
         const records = new Records(5);
         for (const each of all) records.add(each);
         const kept = all.slice(-5).reverse();

@@ -1,12 +1,12 @@
 /** What routes, selectors and shared connections must not switch off, on two real agents. */
 
-import type { ServiceDetail } from "../../observe/contract.ts";
 import { Resolver } from "node:dns/promises";
 import { writeFileSync } from "node:fs";
 import * as http from "node:http";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import type { ServiceDetail } from "../../observe/contract.ts";
 import { type AgentProcess, eventually, Fleet, freePort, get, request } from "./fleet.ts";
 
 const fleet = new Fleet();
@@ -26,6 +26,11 @@ const until = async (what: string, ask: () => Promise<boolean>) =>
   void (await eventually(what, 10_000, ask, (isSo) => isSo));
 const statusOf = async (host: string, path = "/") =>
   (await get(front, `http://${host}.mesh${path}`)).status;
+
+async function checked(to: string, path: string): Promise<string> {
+  const args = ["access", "check", "--from", "node:front", "--to", to, "GET", path];
+  return (await fleet.command(front, args)).stdout;
+}
 
 async function register(name: string, id: string, handler?: http.RequestListener, more = {}) {
   const port = await fleet.server(handler ?? ((_, response) => response.end(id)));
@@ -67,6 +72,10 @@ describe("the policies of a route's parent", () => {
     expect([await statusOf("shop", "/"), await statusOf("shop", "/admin")]).toEqual([200, 403]);
     await apply(own("AccessPolicy", "shop-v2", { allow: [{ paths: ["/v2/open"] }] }));
     expect([await statusOf("shop", "/open"), await statusOf("shop", "/")]).toEqual([200, 403]);
+    expect([await checked("shop", "/open"), await checked("shop", "/")]).toEqual([
+      "admitted: AccessPolicy default/shop, allow 1\n",
+      "refused: no rule admits it (at default/shop-v2)\n",
+    ]);
   });
 
   it("keep refused requests from a mirror, whose copies use up no limit", async () => {
@@ -132,7 +141,11 @@ describe("the policies of a route's parent", () => {
 describe("a service", () => {
   it("shows the policies that are in force for it, and for calls of its parent", async () => {
     const settings = { balancing: "Hash", hashKey: { header: "x-user" }, ejection: "Off" };
-    const backendRefs = [3, 1].map((weight, at) => ({ name: `shown-v${at + 1}`, port: 80, weight }));
+    const backendRefs = [3, 1].map((weight, at) => ({
+      name: `shown-v${at + 1}`,
+      port: 80,
+      weight,
+    }));
     await register("shown-v2", "a");
     await apply(
       route("shown", { backendRefs }),
@@ -230,6 +243,7 @@ describe("a service", () => {
     expect(answers.map(({ text }) => text)).toEqual(["r2", "r2", "r2", "r2"]);
     expect((await get(front, "http://reviews-v2.mesh:9080/admin")).status).toBe(403);
     expect(await statusOf("reviews", "/other")).toBe(403);
+    expect(await checked("reviews-v2", "/admin")).toMatch(/^refused: .* \(at default\/reviews\)/);
   });
 });
 

@@ -1,6 +1,7 @@
 import { afterEach, expect, it } from "vitest";
 import { faultOfUpdate } from "../../../agent/policies/broken-updates.ts";
 import { readPolicyText } from "../../../agent/policies/policy-file.ts";
+import { withReadKeys } from "../../../agent/policies/read-keys.ts";
 import { judgeSupposed } from "../../../policies/access/supposed-call.ts";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "../../integration/example-certificate.ts";
 import { accessPolicy } from "../../policies/access/fixture.ts";
@@ -93,4 +94,12 @@ it("keeps a certificate that is valid against one that is not", () => {
   expect(update([0, 9], [0, 4])).toMatch(/^tls.crt expired at 1970-01-05/);
   expect(update([0, 9], [6, 9])).toMatch(/^tls.crt is not valid before 1970-01-07/);
   expect([update([0, 9], [4, 20]), update([0, 3], [0, 4])]).toEqual([undefined, undefined]);
+});
+
+it("leaves a private key in ca.crt out, and says so", async () => {
+  const input = core("ConfigMap", { data: { "ca.crt": `${EXAMPLE_KEY}\n${EXAMPLE_CERT}` } });
+  expect(withReadKeys(input).warning).toContain("what is not a certificate in data.ca.crt");
+  await node.policies.apply([input]);
+  const shown = JSON.stringify(node.policies.list());
+  expect([shown.includes("BEGIN CERTIFICATE"), shown.includes("PRIVATE")]).toEqual([true, false]);
 });

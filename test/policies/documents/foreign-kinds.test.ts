@@ -20,3 +20,15 @@ describe("objects of other systems", () => {
     });
   });
 });
+
+it("refuses an annotation with which Linkerd closes a namespace or a workload", () => {
+  const metadata = { annotations: { "config.linkerd.io/default-inbound-policy": "deny" } };
+  const objects = [
+    { apiVersion: "v1", kind: "Namespace", metadata },
+    { apiVersion: "apps/v1", kind: "Deployment", spec: { template: { metadata } } },
+  ];
+  expect(objects.map((object) => classifyForeign(object, () => false)?.action)).toEqual([
+    "refuse",
+    "refuse",
+  ]);
+});
