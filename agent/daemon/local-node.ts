@@ -3,6 +3,7 @@ import { GrapevineError } from "../../core/errors.ts";
 import { readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { WallMillis } from "../../core/types.ts";
 import type { MemberView } from "../../core/view.ts";
+import { Standings } from "../../observe/standing.ts";
 import { loadSodium } from "../../transport/crypto/sodium.ts";
 import { preferredCipher } from "../../transport/link/link-transport.ts";
 import type { LocalNode, NodeStatus, OutOfService } from "../api/node.ts";
@@ -119,6 +120,8 @@ function refuseConflict(
     return held === id && owner !== view.self && (registered?.service ?? service) === service;
   });
   if (holder === undefined) return;
+  // A new agent only suspects its predecessor until it has confirmed the death for itself.
+  if (new Standings(view, agent.parts.isRevoked).isReplaced(holder.agent)) return;
   throw new GrapevineError(
     "conflict",
     `instance ${id} of ${namespace}/${name} is registered on agent ${holder.agentName}; ` +
