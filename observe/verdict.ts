@@ -68,7 +68,7 @@ const TOGETHER: Readonly<Partial<Record<Rule, string>>> = {
   certificate: "certificates expire soon, or have expired",
   failing_check: "instances fail their health check",
   slow_instance: "instances are slow",
-  instance_errors: "instances fail far more than others",
+  instance_errors: "instances fail their requests",
   conflict: "instances are registered on two nodes",
   no_instance: "services have no healthy instance",
   service_errors: "services fail",
@@ -92,6 +92,7 @@ function combine(findings: readonly Finding[]): Finding[] {
         ...first,
         id: `${rule} together`,
         title: `${alike.length} ${together}`,
+        brief: `${alike.length} ${together}`,
         reason: `${listNames(subjects, NAMED_MAX)}. They may share a cause.`,
         remedy: first.remedy.startsWith("On ")
           ? first.remedy
@@ -133,8 +134,12 @@ function summaryOf(facts: Facts): string {
   if (clients.requests === 0) return summaryWithoutClients(facts);
   const { rate, errors } = clients.ofRequests(seconds);
   const sent = `They send ${formatRate(rate)}.`;
-  if (errors > 0) return `Clients see errors on ${formatShare(errors)} of their requests. ${sent}`;
   const rejected = clients.rejected / clients.requests;
+  if (errors > 0) {
+    const more =
+      rejected < REJECTED_SHARE_MIN ? "" : `, and services reject another ${formatShare(rejected)}`;
+    return `Clients see errors on ${formatShare(errors)} of their requests${more}. ${sent}`;
+  }
   if (rejected < REJECTED_SHARE_MIN) return `Clients see no errors. ${sent}`;
   const ending = breakdowns.commonEnding(CLIENTS, (sum) => sum.rejected);
   const how = ending === "" ? "" : `, mostly with ${ending}`;

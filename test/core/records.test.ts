@@ -111,7 +111,7 @@ describe("Records", () => {
         // A record that arrives shortly after a newer one is sorted behind it.
         const ends = all.map(({ record }) => record.startedWallMs + record.durationMs);
         const isLate = (end: number, at: number) =>
-          ends.slice(0, at).some((earlier) => earlier - end > 1 && earlier - end <= 1_000);
+          ends.slice(0, at).some((earlier) => earlier - end > 1 && earlier - end <= 250);
         fc.pre(!ends.some(isLate));
         const records = new Records(5);
         for (const each of all) records.add(each);
