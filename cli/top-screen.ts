@@ -60,11 +60,17 @@ function instancesOf({ instances }: ServiceRow): string {
   return `${instances.filter(({ state }) => state === "passing").length}/${instances.length}`;
 }
 
-function reasonOf({ key, passesOn, level }: ServiceRow, findings: readonly Finding[]): string {
+function reasonOf(
+  { key, passesOn, level, signals }: ServiceRow,
+  findings: readonly Finding[],
+): string {
   if (passesOn !== null) return `errors from ${shortService(passesOn)}`;
   const own = findings.find(({ service }) => service === key);
   if (own !== undefined) return own.brief;
-  return level === "ok" ? "" : "an instance is not healthy";
+  if (level === "ok") return "";
+  return signals.errors > 0
+    ? `${formatShare(signals.errors)} errors`
+    : "an instance is not healthy";
 }
 
 function comparison(sort: Sort): (one: ServiceRow, other: ServiceRow) => number {

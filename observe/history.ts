@@ -20,6 +20,8 @@ export const BUCKET_MS = 2_000;
 export const BUCKETS = 300;
 /** Further flows are counted together. */
 const FLOWS_MAX = 2_048;
+/** Instances come and go. Beyond this, new ones are counted with their service, whose figures stay right. */
+const INSTANCE_FLOWS_MAX = (3 * FLOWS_MAX) / 4;
 /** Unknown names and methods may take half of them: any program can make up new ones. */
 const UNKNOWN_FLOWS_MAX = FLOWS_MAX / 2;
 
@@ -194,6 +196,9 @@ export class History {
       if (isCrowded && (method !== "" || ending !== "")) {
         const coarse = parent === "" ? PLAIN : { ...PLAIN, parent, rule };
         return this.#flowOf(from, to, instance, agent, coarse, isUnknown);
+      }
+      if (isCrowded && instance !== "" && this.#count >= INSTANCE_FLOWS_MAX) {
+        return this.#flowOf(from, to, "", "", details, isUnknown);
       }
       if (isCrowded && (isUnknown || this.#count >= FLOWS_MAX) && from !== OTHER) {
         return this.#flowOf(OTHER, OTHER, "", "", PLAIN, false);

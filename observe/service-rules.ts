@@ -1,8 +1,10 @@
 /** What is wrong with a service as a whole: no instance, errors everywhere, limits, refused callers. */
+
 import { isActorService } from "../core/actors/definition.ts";
 import type { Finding } from "./contract.ts";
 import type { Facts, FindingsOf } from "./facts.ts";
 import { formatRate, formatShare, listNames, plural, shortService } from "./format.ts";
+import { OTHER } from "./history.ts";
 import type { ReportedEvent } from "./report.ts";
 import { type JudgedService, levelOf } from "./services.ts";
 import { commonFailure, symptomsOf } from "./symptoms.ts";
@@ -15,6 +17,8 @@ const LOSSES: ReadonlySet<string> = new Set([
   "instance.maintenance",
   "member.dead",
   "member.left",
+  "member.revoked",
+  "instance.deregistered",
   "member.revoked",
   "member.maintenance",
 ]);
@@ -95,9 +99,10 @@ function withoutInstance(service: JudgedService, facts: Facts): Finding | undefi
 }
 
 /** When the last instance became unusable; the moment itself if that is not known. */
-function lostSince({ instances }: JudgedService, { events, at }: Facts): number {
+function lostSince({ key, instances }: JudgedService, { events, at }: Facts): number {
   const subjects = new Set(instances.flatMap(({ id, agent }) => [id, agent]));
-  const isLoss = ({ type, subject }: ReportedEvent) => LOSSES.has(type) && subjects.has(subject);
+  const isLoss = ({ type, subject, service }: ReportedEvent) =>
+    LOSSES.has(type) && (subjects.has(subject) || service === key);
   return events.findLast((event) => event.at <= at && isLoss(event))?.at ?? at;
 }
 
@@ -127,6 +132,12 @@ function failing(service: JudgedService, facts: Facts): Finding | undefined {
 function diagnose(service: JudgedService, facts: Facts): Pick<Finding, "reason" | "remedy"> {
   const { key, name, kind, instances } = service;
   const callers = callersOf(key, facts, ({ errors }) => errors > 0);
+  if (key === OTHER) {
+    return {
+      reason: "These are the requests to services for which the history has no room.",
+      remedy: "Find them with: grapevine explain --last 20",
+    };
+  }
   if (kind === "outside") {
     return {
       reason: `It is outside the mesh, and called by ${callers}.`,

@@ -12,6 +12,8 @@ import { backendsOf, declareServices, isService } from "./declarations.ts";
 
 type FindService = (service: ServiceKey) => ServiceView | undefined;
 
+const REQUEST_ROUTES = ["HTTPRoute", "GRPCRoute"];
+
 export function serviceWarnings(
   document: PolicyDocument,
   documents: readonly PolicyDocument[],
@@ -22,9 +24,16 @@ export function serviceWarnings(
   const route = new Route(document);
   const backends = new Set(backendsOf(route).map(({ service }) => service));
   const parents = new Set(route.parents().map(({ service }) => service));
-  return [...parents].flatMap((parent) =>
-    [...backends].flatMap((backend) => bypassWarning(parent, backend, documents, find) ?? []),
-  );
+  return [...parents].flatMap((parent) => {
+    const { protocol, instances = [] } = find(parent) ?? {};
+    if (protocol === "tcp" && instances.length > 0 && REQUEST_ROUTES.includes(document.kind)) {
+      const message = `${parent} is registered as tcp, so its requests are not read; use a TCPRoute, or register it as http or grpc`;
+      return { type: "Effective", status: "False", reason: "ParentIsTcp", message };
+    }
+    return [...backends].flatMap(
+      (backend) => bypassWarning(parent, backend, documents, find) ?? [],
+    );
+  });
 }
 
 /** Where a policy protects a route's parent, but not its backends. */

@@ -128,6 +128,18 @@ describe("ca", () => {
       expect(rights).toMatchObject({ services: ["shop/*"], policies: [], workloads: ["shop/*"] });
     });
 
+    it("warns of a longer life, and of a root that the file claims", async () => {
+      await ca("issue --ca ours --name t --any-service --ttl 1h -o t.id");
+      const document = JSON.parse(read("t.id"));
+      const { id } = JSON.parse(read("theirs/authority.json"));
+      writeFileSync(
+        join(folder, "t.id"),
+        JSON.stringify({ ...document, roots: [...document.roots, id] }),
+      );
+      const { err } = await ca("issue --ca ours --renew t.id");
+      expect(err).toMatch(new RegExp(`also trusts ${id}.*\\n.*keep that with --ttl`));
+    });
+
     it("refuses an identity of another authority", async () => {
       await ca("issue --ca theirs --name x --services none --policies */* -o x1.id");
       expect(await refusal("x1.id", "--ca ours")).toMatch(/not issued by the authority.*--from/);

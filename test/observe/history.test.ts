@@ -258,11 +258,28 @@ describe("the history", () => {
     const history = new History();
     history.advance(START);
     for (let at = 0; at < 3_000; at += 1) {
-      history.onRecord(decisionRecord({ attempts: [{ ...attempt, instance: `i${at}` }] }), CLIENTS);
+      history.onRecord(
+        decisionRecord({ service: `shop/s${at}`, attempts: [{ ...attempt, instance: `i${at}` }] }),
+        CLIENTS,
+      );
     }
     history.advance(START + BUCKET_MS);
     expect(history.flowsAfter(0).length).toBeLessThan(2_060);
     expect(sums(history)[`${OTHER} ${OTHER}`]?.requests).toBeGreaterThan(900);
+  });
+
+  it("still counts a new service after thousands of instances have come and gone", () => {
+    const history = new History();
+    history.advance(START);
+    for (let at = 0; at < 3_000; at += 1) {
+      history.onRecord(decisionRecord({ attempts: [{ ...attempt, instance: `i${at}` }] }), CLIENTS);
+    }
+    history.onRecord(decisionRecord({ service: "shop/new", attempts: [attempt] }), CLIENTS);
+    const destinations = history.flowsAfter(0).map(({ to }) => to);
+    expect([destinations.includes("shop/new"), destinations.includes(OTHER)]).toEqual([
+      true,
+      false,
+    ]);
   });
 
   it("starts over if the clock is set back", () => {

@@ -14,7 +14,7 @@ import {
 } from "../../core/trust/certificate.ts";
 import { isPlace } from "../../core/trust/fields.ts";
 import type { NodeId } from "../../core/types.ts";
-import { newSerial, openAuthority } from "./authority.ts";
+import { newSerial, openAuthority, readAuthorityId } from "./authority.ts";
 import { type Bundle, formatBundle, readBundle } from "./bundle.ts";
 import { recordIssue } from "./ledger.ts";
 import { checkRenewal } from "./renewal.ts";
@@ -101,8 +101,32 @@ export function issueIdentity(request: IssueRequest): Issued {
   // A renewal keeps existing roots: other nodes may have certificates from another authority.
   const roots = [...new Set([...(previous?.roots ?? []), signer.id])];
   const bundle = formatBundle({ trustDomain, seed, certificate, roots });
-  const warnings = warning === undefined ? [] : [warning];
+  const known = [signer.id, readAuthorityId(request.from ?? dir)];
+  const warnings = [warning ?? [], renewalWarnings(request, previous, known, ttlMs)].flat();
   return { bundle, name, id, serial, notAfter, rights, roots, warnings };
+}
+
+/** What a renewal takes on trust, or grants beyond the former certificate. */
+function renewalWarnings(
+  request: IssueRequest,
+  previous: Bundle | undefined,
+  knownRoots: readonly NodeId[],
+  ttlMs: number,
+): readonly string[] {
+  const former = previous && readCertificate(previous.certificate);
+  if (previous === undefined || former === undefined) return [];
+  const warnings = previous.roots
+    .filter((root) => !knownRoots.includes(root))
+    .map(
+      (root) =>
+        `the identity also trusts ${root}; if that is not an authority of yours, remove it from "roots"`,
+    );
+  if (request.ttlMs === undefined && ttlMs > former.notAfter - former.notBefore) {
+    warnings.push(
+      "the identity was issued for a shorter time than the default; keep that with --ttl",
+    );
+  }
+  return warnings;
 }
 
 /** The fields of a certificate that describe its node. */

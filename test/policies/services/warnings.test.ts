@@ -34,3 +34,12 @@ describe("a route whose backend can be called directly", () => {
     expect(warnings.map(({ reason }) => reason)).toEqual(Array(count).fill("BackendLessProtected"));
   });
 });
+
+it.each([
+  ["HTTPRoute", ["ParentIsTcp"]],
+  ["TCPRoute", []],
+])("judges a %s whose parent is registered as tcp", (kind, reasons) => {
+  const parent = { protocol: "tcp", instances: [{}] } as never;
+  const warnings = serviceWarnings(route([to("v2")], { kind }), [], () => parent);
+  expect(warnings.map(({ reason }) => reason)).toEqual(reasons);
+});
