@@ -5,6 +5,7 @@
  */
 
 import { faultOfPlan } from "./plans/check.ts";
+import { upgradeEvent, upgradePlan } from "./plans/former-names.ts";
 
 /** Above this number, browsers become slow. */
 const EVENTS_MAX = 1_500_000;
@@ -17,11 +18,11 @@ type Line = Readonly<Record<string, unknown>>;
 /** `lines` is a trace as written by `sim run --trace`. Undefined if invalid. */
 export function replayData(lines: readonly string[]): string | undefined {
   const [first, ...rest] = lines.filter((line) => line !== "");
-  const plan = read(first)?.["plan"];
+  const plan = upgradePlan(read(first)?.["plan"]);
   if (faultOfPlan(plan) !== undefined) return undefined;
   const all = rest.map(read).filter((line) => line !== undefined);
   const report = all.at(-1)?.["report"];
-  let events = all.filter((event) => typeof event["kind"] === "string");
+  let events = all.filter((event) => typeof event["kind"] === "string").map(upgradeEvent);
   const dropped: string[] = [];
   for (const kind of DISPENSABLE) {
     if (events.length <= ENOUGH) break;

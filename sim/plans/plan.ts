@@ -3,11 +3,13 @@
  * load, and each fault with its time, targets and duration. Everything random in a run is derived
  * from the plan and its seed, so a plan can be saved, shared, shrunk and run again.
  */
+
 import { GrapevineError } from "../../core/errors.ts";
 import type { RegisteredProtocol } from "../../core/types.ts";
 import type { NetworkShape } from "../network/paths.ts";
 import { faultOfPlan } from "./check.ts";
 import type { PlanEvent } from "./event.ts";
+import { upgradePlan } from "./former-names.ts";
 
 export { PLAN_VERSION } from "./check.ts";
 
@@ -120,7 +122,7 @@ export function withoutWire({ wire: _, ...plan }: Plan): Plan {
 export function parsePlan(text: string, source: string): Plan {
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = upgradePlan(JSON.parse(text));
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);
     throw invalid(source, `it is not JSON: ${why}`);

@@ -10,6 +10,21 @@ import { replayData } from "../../sim/replay.ts";
 const plan = drawPlan({ profile: "mixed", seed: 1, nodes: 16, minutes: 5 });
 
 describe("a plan file", () => {
+  it("is read in the words of the first release, also in a trace", () => {
+    const gray = drawPlan({ profile: "gray", seed: 1, nodes: 8, minutes: 5 });
+    const wanted = { ...gray, membership: { rumourFanout: 2, rumourIntervalMs: 300 } };
+    const former = JSON.stringify(wanted)
+      .replaceAll('"path"', '"road"')
+      .replaceAll("rumour", "gossip");
+    expect(former).toContain('"kind":"road"');
+    expect(parsePlan(former, "p.json")).toEqual(wanted);
+    const page = replayData([`{"plan":${former}}`, '{"kind":"said","node":1}']) ?? "";
+    expect(JSON.parse(page)).toMatchObject({
+      plan: wanted,
+      events: [{ kind: "announced", node: 1 }],
+    });
+  });
+
   it("survives a round trip", () => {
     expect(parsePlan(JSON.stringify(plan), "p.json")).toEqual(plan);
   });
