@@ -1,5 +1,7 @@
 /** The routes of the local API and their handlers. */
+
 import { isLabel } from "../../core/names.ts";
+import type { DecisionRecord } from "../../core/record.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { parseHostPort } from "../../transport/addresses.ts";
 import { closest } from "../registrations/closest.ts";
@@ -81,13 +83,20 @@ function unknownService(node: LocalNode, key: ServiceKey): ApiError {
 }
 
 function showRecords({ node, query }: ApiCall): unknown {
-  return node.records(query.integer("last", 1, RECORDS_SHOWN_MAX, RECORDS_DEFAULT));
+  return node
+    .records(query.integer("last", 1, RECORDS_SHOWN_MAX, RECORDS_DEFAULT))
+    .map(recordShape);
+}
+
+/** Programs written for the first release read `notRetried` as `notRepeated`. */
+function recordShape(record: DecisionRecord): unknown {
+  return { ...record, notRepeated: record.notRetried };
 }
 
 function showRecord({ node, params }: ApiCall): unknown {
   const [id = ""] = params;
   const record = node.record(id);
-  if (record !== undefined) return record;
+  if (record !== undefined) return recordShape(record);
   throw new ApiError("not_found", `this agent has no record of request "${id.slice(0, 64)}"`, {
     remedy:
       "only the agent that received the request has its record, and only recent records are kept",

@@ -14,6 +14,8 @@ export const CLUSTER_DEFAULT = "default";
 export interface ListenAddress extends HostPort {
   /** True for defaults with --dev: if the port is taken, the next free one is used. */
   readonly movable: boolean;
+  /** Nobody asked for it, so the agent does without it if the port is taken. */
+  readonly isOptional?: boolean;
 }
 
 export interface AgentConfig {

@@ -7,7 +7,6 @@ import { LABEL } from "../../core/names.ts";
 import {
   DURATION,
   oneOf,
-  readAddressBlockOrOff,
   readBoolean,
   readDialAddress,
   readDuration,
@@ -19,6 +18,7 @@ import {
   readPath,
   readSeed,
   readThreadCount,
+  readVirtualAddresses,
   readWord,
   WORD,
 } from "./values.ts";
@@ -58,7 +58,7 @@ export const NAMESERVER_OR_OFF = format(
 export const ADDRESS_BLOCK_OR_OFF = format(
   "CIDR block inside `127.0.0.0/8`, or `off`",
   /^(?:off|127\.[\d.]+\/\d{1,2})$/,
-  readAddressBlockOrOff,
+  readVirtualAddresses,
 );
 export const DNS_LABEL = format("DNS label", LABEL, readLabel);
 export const SHORT_NAME = format("name", WORD, readWord);

@@ -80,7 +80,15 @@ function warnOfTemporaryState(
   return [`${dataDir} may not survive a reboot; choose another directory with --data-dir`];
 }
 
+function usableBlock(merged: Merged): AgentConfig["vip"] {
+  const given = merged.get("vip");
+  return typeof given === "string" ? undefined : given;
+}
+
 function useless({ dns, vip }: AgentConfig, merged: Merged): readonly string[] {
+  const given = merged.get("vip");
+  if (typeof given === "string")
+    return [`${merged.place("vip")}: ${given}; names get no addresses`];
   if (vip === undefined || dns !== undefined) return [];
   return [`${merged.place("vip")}: has no effect with --dns off, because no name can be resolved`];
 }
@@ -160,7 +168,7 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
     admin: optional(merged, "admin", 15_000, dev),
     dns: optional(merged, "dns", 15_053, dev),
     dnsForward: readForward(merged),
-    vip: merged.get("vip"),
+    vip: usableBlock(merged),
     join: [...new Set(merged.all("join"))],
     namespace: merged.get("namespace") ?? DEFAULT_NAMESPACE,
     zone: merged.get("zone"),
@@ -211,7 +219,9 @@ function optional(
 ): ListenAddress | undefined {
   const given = merged.get(key);
   if (given === undefined && merged.has(key)) return undefined;
-  return listen(given, "127.0.0.1", port, dev);
+  const address = listen(given, "127.0.0.1", port, dev);
+  // A second agent on a host must start without having to name a port for DNS.
+  return key === "dns" && given === undefined && !dev ? { ...address, isOptional: true } : address;
 }
 
 function checkSocket(merged: Merged, path: string): void {

@@ -76,6 +76,18 @@ export function readHostPortOrOff(text: string): HostPort | undefined {
   }
 }
 
+/** Like readAddressBlockOrOff, but returns the reason for a network that the first release accepted. */
+export function readVirtualAddresses(text: string): AddressBlock | string | undefined {
+  try {
+    return readAddressBlockOrOff(text);
+  } catch (error) {
+    const [, address = "", bits] = /^(.+)\/(\d{1,3})$/.exec(text) ?? [];
+    const isNetwork = isIP(address) !== 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128);
+    if (!isNetwork) throw error;
+    return (error as InvalidValue).message;
+  }
+}
+
 /** A block of loopback addresses used only by Grapevine; "off" is undefined. */
 export function readAddressBlockOrOff(text: string): AddressBlock | undefined {
   if (text === "off") return undefined;

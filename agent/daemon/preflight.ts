@@ -128,6 +128,7 @@ async function checkPorts(
   const opened: Close[] = [];
   for (const [flag, address, open] of wanted) {
     if (address === undefined || address.movable || heldPorts.has(address.port)) continue;
+    if (address.isOptional === true) continue;
     await noting(async () => opened.push(await listenAt(address, flag, open)));
   }
   await Promise.all(opened.map((close) => close()));

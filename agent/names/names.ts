@@ -2,6 +2,7 @@
  * Lets programs reach services by name: a DNS server resolves names in the zone `mesh` to virtual
  * addresses, where the agent listens. Assigned addresses are stored on disk.
  */
+
 import {
   type AddressBlock,
   formatAddressBlock,
@@ -20,6 +21,7 @@ import {
   askedForAddress,
   isOffered,
 } from "../../core/dns/zone.ts";
+import type { GrapevineError } from "../../core/errors.ts";
 import { isMeshHost, meshHostOf, parseMeshHost } from "../../core/names.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
@@ -106,9 +108,15 @@ export class Names {
     this.#isOpen = true;
     await this.onView(view());
     if (dns === undefined) return;
-    this.#server = await listenAt(dns, "--dns", (host, port) =>
-      DnsServer.open(host, port, (message, transport) => this.#answer(message, transport)),
-    );
+    try {
+      this.#server = await listenAt(dns, "--dns", (host, port) =>
+        DnsServer.open(host, port, (message, transport) => this.#answer(message, transport)),
+      );
+    } catch (error) {
+      if (dns.isOptional !== true || (error as GrapevineError).short !== "address_in_use")
+        throw error;
+      this.#options.warn(`this agent resolves no names: ${(error as Error).message}`);
+    }
   }
 
   async onView(view: MeshView): Promise<void> {

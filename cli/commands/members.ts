@@ -16,16 +16,16 @@ export const command: Command = {
   details:
     "Members that left more than ten minutes ago are listed only with --all, as are those that " +
     "have been gone for as long and were replaced under their name. The table shows the end of " +
-    "each id; --json shows the full id.",
+    "each id; --json has all members, with their full ids.",
   positionals: [],
   flags: [{ name: "all", kind: "switch", summary: "include members that left long ago" }],
-  examples: ["grapevine members", "grapevine members --all --json"],
+  examples: ["grapevine members", "grapevine members --json"],
   async run(call) {
     const all = (await call.agent().get("/v1/members")) as readonly MemberShape[];
     const isShown = ({ status, replaced, sinceMs }: MemberShape) =>
       call.values.has("all") || (status !== "left" && !replaced) || sinceMs < LEFT_SHOWN_MS;
     const members = all.filter(isShown);
-    return print(call, members, () =>
+    return print(call, all, () =>
       formatTable(
         members,
         [

@@ -104,6 +104,15 @@ describe("ca", () => {
     expect((await ca("issue --ca saved --renew s.id")).code).toBe(0);
   });
 
+  it.each(["", " --services */*"])("permits every service with a warning: %j", async (flag) => {
+    await ca("init open --trust-domain example.org");
+    const { out, err } = await ca(`issue --ca open --name o -o o${flag.length}.id --json${flag}`);
+    expect([JSON.parse(out).rights.services, err]).toEqual([
+      ["*/*"],
+      expect.stringContaining("every service"),
+    ]);
+  });
+
   describe("renewal", () => {
     const read = (file: string) => readFileSync(join(folder, file), "utf8");
     async function refusal(file: string, args: string) {

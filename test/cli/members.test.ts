@@ -14,7 +14,7 @@ describe("the list of members", () => {
     expect(JSON.parse((await agent.run(["members", "--json"])).out)).toEqual(body);
   });
 
-  it("omits members that left more than ten minutes ago, unless --all is given", async () => {
+  it("omits members that left more than ten minutes ago from the table, unless --all is given", async () => {
     const left = (name: string, minutes: number) => {
       return { ...MEMBER, name, self: false, status: "left", sinceMs: minutes * 60_000 };
     };
@@ -25,8 +25,8 @@ describe("the list of members", () => {
       const { out } = await agent.run(["members", "--json", ...flags]);
       return (JSON.parse(out) as { name: string }[]).map(({ name }) => name);
     };
-    expect(await names()).toEqual(["a", "lately", "dead"]);
-    expect(await names("--all")).toEqual(["a", "lately", "long-ago", "dead"]);
+    expect(await names()).toEqual(["a", "lately", "long-ago", "dead"]);
+    expect((await agent.run(["members", "--all"])).out).toContain("long-ago");
     expect((await agent.run(["members"])).out).not.toContain("long-ago");
   });
 });

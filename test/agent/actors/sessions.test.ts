@@ -264,8 +264,11 @@ describe("a call that an actor makes", () => {
   const SLOW_MS = 600;
   const ends: string[] = [];
   const Nested = defineActor("nested", (ctx) => {
-    const call = async () => {
-      const slow = ctx.actor(Nested, "slow").slowly();
+    const call = async (timeoutMs?: number) => {
+      const slow = ctx
+        .actor(Nested, "slow")
+        [withOptions](timeoutMs ? { timeoutMs } : {})
+        .slowly();
       ends.push(
         await slow.then(
           () => "answered",
@@ -294,6 +297,13 @@ describe("a call that an actor makes", () => {
     await expect(outer.call()).rejects.toMatchObject({ short: "deadline_exceeded" });
     await new Promise((resolve) => setTimeout(resolve, SLOW_MS));
     expect(ends).toEqual(["deadline_exceeded"]);
+  });
+
+  it("keeps a longer timeout of its own", async () => {
+    await using host = await connect({ socket: agent.path, actors: [Nested] });
+    const outer = host.actor(Nested, "outer")[withOptions]({ timeoutMs: 200 });
+    await expect(outer.call(5_000)).rejects.toMatchObject({ short: "deadline_exceeded" });
+    await expect.poll(() => ends, { timeout: 5_000 }).toEqual(["answered"]);
   });
 
   it("has its own deadline if no caller waits for it: in timers and one-way calls", async () => {

@@ -59,6 +59,14 @@ describe("defaults", () => {
     expect(warnings).toEqual([expect.stringMatching("^--vip: has no effect with --dns off")]);
   });
 
+  it("come with a warning instead of virtual addresses outside the loopback range", () => {
+    const { config, warnings } = loadDev({ vip: "10.77.0.0/16" });
+    expect([config.vip, warnings]).toEqual([
+      undefined,
+      [expect.stringMatching(/^--vip: .*127.0.0.0\/8/)],
+    ]);
+  });
+
   it("use the system's DNS servers for other names unless configured", () => {
     const forward = (...given: string[]) => loadDev({ "dns-forward": given }).config.dnsForward;
     expect(forward("10.0.0.2", "::1")).toEqual([
