@@ -2,6 +2,7 @@
  * The simulator's own test: deliberate faults in the protocol, each of which it must find. A few
  * run here; `npm run mutants` runs them all.
  */
+import { transformSync } from "esbuild";
 import { describe, expect, it } from "vitest";
 import { readMutant, readMutants } from "./mutants/mutant.ts";
 import { applyHunks, readPatch } from "./mutants/patch.ts";
@@ -48,9 +49,10 @@ describe("every mutant", () => {
   });
 
   it.each(mutants.map(({ name, files }) => [name, files] as const))(
-    "%s applies",
+    "%s applies, and parses",
     (_name, files) => {
-      for (const file of files) expect(mutated(file)).not.toBe("");
+      for (const file of files)
+        expect(transformSync(mutated(file), { loader: "ts" }).code).not.toBe("");
     },
   );
 });
