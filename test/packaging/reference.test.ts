@@ -33,7 +33,8 @@ describe("docs/configuration.md", () => {
           folder: "/",
           host,
         }).config;
-        return config;
+        // Only an address that was asked for must be free.
+        return { ...config, dns: config.dns && { ...config.dns, isOptional: undefined } };
       };
       expect(load({ [flag]: kind === "switch" ? fallback === "true" : fallback }), key).toEqual(
         load({}),

@@ -299,3 +299,11 @@ describe("names outside the mesh", () => {
     expect(codeOf(await askUdp(port, other))).toBe("SERVFAIL");
   });
 });
+
+it("does without DNS, with a warning, if nobody asked for it and its port is taken", async () => {
+  const dns = { host: "127.0.0.1", port: await listen("127.0.0.1"), movable: false };
+  const warnings: string[] = [];
+  await expect(start({ dns })).rejects.toMatchObject({ short: "address_in_use" });
+  await start({ dns: { ...dns, isOptional: true }, warn: (text) => warnings.push(text) });
+  expect([names.address, warnings]).toEqual(["off", [expect.stringContaining("--dns")]]);
+});
