@@ -58,7 +58,7 @@ function gone(node: KnownNode, facts: Facts): Finding | undefined {
   const lost = facts.services.flatMap(({ key, instances }) =>
     instances.filter(({ agent }) => agent === name).map(({ id }) => instanceName(key, id)),
   );
-  const loss = lost.length === 0 ? "" : `${listNames(lost)} went down with it. `;
+  const loss = lost.length === 0 ? "" : `${listNames([...new Set(lost)])} went down with it. `;
   if (node.revoked) {
     return {
       ...aboutNode("revoked_node", name),

@@ -79,7 +79,7 @@ function withoutInstance(service: JudgedService, facts: Facts): Finding | undefi
   const lost = instances.filter(({ state }) => state === "unreachable");
   const why =
     lost.length > 0
-      ? `${listNames(lost.map(({ id }) => id))} went down with ${listNames([...new Set(lost.map(({ agent }) => agent))])}.`
+      ? `${listNames([...new Set(lost.map(({ id }) => id))])} went down with ${listNames([...new Set(lost.map(({ agent }) => agent))])}.`
       : instances.length === 0
         ? "It has no instances left."
         : `${plural(instances.length, "instance")} ${instances.length === 1 ? "is" : "are"} failing or in maintenance.`;

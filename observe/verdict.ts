@@ -27,7 +27,11 @@ const RULES = [
 
 /** Every finding on its own, the most urgent first. The verdict combines those that are alike. */
 export function findAll(facts: Facts): readonly Finding[] {
-  return RULES.flatMap((findingsOf) => findingsOf(facts))
+  // Several identities of one host have its name, and so the same findings.
+  const byId = new Map(
+    RULES.flatMap((findingsOf) => findingsOf(facts)).map((each) => [each.id, each]),
+  );
+  return [...byId.values()]
     .map((finding) => blameDrill(blameRoute(finding, facts), facts))
     .sort(compare);
 }

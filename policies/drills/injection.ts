@@ -101,7 +101,7 @@ export class FaultInjection {
       document,
       name,
       services: targetsOf(document),
-      effect: `${percent}% of the attempts ${what}`,
+      effect: `${percent}% of the attempts ${instances ? `at ${instances.join(", ")} ` : ""}${what}`,
       since: document.createdAt,
       until: endOf(document) as WallMillis,
       share: percent / 100,

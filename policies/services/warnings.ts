@@ -1,4 +1,5 @@
 /** What works, but probably not as the author of a Service or a route means it to. */
+
 import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
@@ -6,6 +7,7 @@ import type { ServiceView } from "../../core/view.ts";
 import { isAccessPolicy } from "../access/access-table.ts";
 import type { Condition } from "../documents/condition.ts";
 import { targetsOf } from "../documents/targets.ts";
+import { isInjectedFault } from "../drills/injection.ts";
 import { isRateLimit } from "../limits/rate-limits.ts";
 import { isRoute, Route } from "../routes/route.ts";
 import { backendsOf, declareServices, isService } from "./declarations.ts";
@@ -20,6 +22,7 @@ export function serviceWarnings(
   find: FindService,
 ): readonly Condition[] {
   if (isService(document)) return selectorWarnings(document, find);
+  if (isInjectedFault(document)) return instanceWarnings(document, documents, find);
   if (!isRoute(document)) return [];
   const route = new Route(document);
   const backends = new Set(backendsOf(route).map(({ service }) => service));
@@ -30,8 +33,12 @@ export function serviceWarnings(
       const message = `${parent} is registered as tcp, so its requests are not read; use a TCPRoute, or register it as http or grpc`;
       return { type: "Effective", status: "False", reason: "ParentIsTcp", message };
     }
-    return [...backends].flatMap(
-      (backend) => bypassWarning(parent, backend, documents, find) ?? [],
+    const takesRequests = protocol !== "tcp" && protocol !== undefined;
+    return [...backends].flatMap((backend) =>
+      [
+        (takesRequests ? tcpBackendWarning(parent, backend, find) : undefined) ?? [],
+        bypassWarning(parent, backend, documents, find) ?? [],
+      ].flat(),
     );
   });
 }
@@ -49,6 +56,37 @@ export function bypassWarnings(
       .backendsOf(parent)
       .flatMap((backend) => bypassWarning(parent, backend, documents, find) ?? []),
   );
+}
+
+function tcpBackendWarning(
+  parent: ServiceKey,
+  backend: ServiceKey,
+  find: FindService,
+): Condition | undefined {
+  if (find(backend)?.protocol !== "tcp") return undefined;
+  const message = `${backend} is registered as tcp, so the HTTP requests of ${parent} fail there; register both with the same protocol`;
+  return { type: "ResolvedRefs", status: "False", reason: "UnsupportedProtocol", message };
+}
+
+/** A Fault may be limited to instances that do not exist. */
+function instanceWarnings(
+  fault: PolicyDocument,
+  documents: readonly PolicyDocument[],
+  find: FindService,
+): readonly Condition[] {
+  const named = specOf(fault)["instances"];
+  if (!Array.isArray(named)) return [];
+  const targets = targetsOf(fault);
+  const routes = documents.filter(isRoute).map((document) => new Route(document));
+  const backends = routes
+    .filter((route) => route.parents().some(({ service }) => targets.includes(service)))
+    .flatMap((route) => backendsOf(route).map(({ service }) => service));
+  const instances = [...targets, ...backends].flatMap((service) => find(service)?.instances ?? []);
+  const ids = new Set(instances.map((instance) => (instance.registered ?? instance).id));
+  const unknown = named.filter((id) => !ids.has(id));
+  if (unknown.length === 0) return [];
+  const message = `its targets have no instance ${unknown.join(", ")}; see \`grapevine services\``;
+  return [{ type: "ResolvedRefs", status: "False", reason: "InstanceNotFound", message }];
 }
 
 function selectorWarnings(document: PolicyDocument, find: FindService): readonly Condition[] {

@@ -119,6 +119,17 @@ function post(url: URL, options: https.RequestOptions, bytes: Buffer): Promise<R
 
 function answerOf({ status, headers, body }: Response, wasJson: boolean): Answer {
   const type = headers["content-type"] ?? (wasJson ? "application/json" : "application/x-protobuf");
+  if (
+    status >= 200 &&
+    status < 300 &&
+    type.startsWith("text/html") &&
+    /<html|<!doctype/i.test(String(body))
+  ) {
+    return {
+      outcome: "refused",
+      why: "it returned a web page, so the endpoint is not a collector's",
+    };
+  }
   if (status >= 200 && status < 300) return takenOf(body, !type.includes("protobuf"));
   const said = reasonOf(body, type);
   const why = `it returned ${status}${said === "" ? "" : `: ${said}`}`;

@@ -43,3 +43,18 @@ it.each([
   const warnings = serviceWarnings(route([to("v2")], { kind }), [], () => parent);
   expect(warnings.map(({ reason }) => reason)).toEqual(reasons);
 });
+
+it("warns of a tcp backend for a parent that takes requests", () => {
+  const find = (key: string) =>
+    ({ protocol: key === "shop/v2" ? "tcp" : "http", instances: [{}] }) as never;
+  const warnings = serviceWarnings(route([to("v2")], { kind: "TCPRoute" }), [], find);
+  expect(warnings.map(({ reason }) => reason)).toEqual(["UnsupportedProtocol"]);
+});
+
+it("names the instances of a Fault that neither its target nor a backend has", () => {
+  const find = (key: string) =>
+    ({ instances: [{ id: key === "shop/v2" ? "new" : "old" }] }) as never;
+  const fault = policy("Fault", ["orders"], { instances: ["old", "new", "typo"] });
+  const [warning] = serviceWarnings(fault, [route([to("v2")])], find);
+  expect(warning?.message).toMatch(/no instance typo;/);
+});
