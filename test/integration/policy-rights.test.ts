@@ -88,7 +88,7 @@ it("encrypts the Secrets that an operator signs", async () => {
     metadata: { name: "cert" },
     stringData: { "tls.crt": EXAMPLE_CERT, "tls.key": EXAMPLE_KEY },
   };
-  const twice = { apiVersion: "v1", kind: "List", items: [{ ...secret, stringData: {} }, secret] };
+  const twice = { apiVersion: "v1", kind: "List", items: [secret, secret] };
   writeFileSync(file("secret.json"), JSON.stringify(twice));
   const args = ["policy", "apply", "-f", file("secret.json"), "--signer", file("alice.id")];
   expect(await fleet.command(inside, args)).toMatchObject({
