@@ -69,8 +69,7 @@ class Search implements FoundFiles {
   }
 
   #addDirectory(path: string): void {
-    // Version control, editors and Kubernetes' volumes keep copies under hidden names.
-    const names = readdirSync(resolve(this.#folder, path)).filter((name) => !name.startsWith("."));
+    const names = readdirSync(resolve(this.#folder, path));
     const kustomization = KUSTOMIZATIONS.find((name) => names.includes(name));
     if (kustomization !== undefined) {
       this.add(join(path, kustomization));
@@ -82,6 +81,8 @@ class Search implements FoundFiles {
     }
     for (const inner of names.sort().map((name) => join(path, name))) {
       const isDirectory = this.#stat(inner)?.isDirectory() === true;
+      // Version control and Kubernetes' volumes keep copies in hidden directories.
+      if (isDirectory && basename(inner).startsWith(".")) continue;
       if (isDirectory && !this.#isRecursive) this.unread.push(`${inner}/`);
       else if (isDirectory || POLICY_FILE.test(inner)) this.add(inner);
     }

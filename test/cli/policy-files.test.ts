@@ -48,6 +48,11 @@ describe("a directory", () => {
     });
   });
 
+  it("is read with its hidden files", async () => {
+    const folder = folderWith({ "d/a.yaml": yaml(limit("a")), "d/.b.yaml": yaml(limit("b")) });
+    expect((await check(folder, "-f d")).out).toBe("2 objects, no mistakes\n");
+  });
+
   it("names the subdirectories that it skips", async () => {
     const { out, err } = await check(folderWith(nested), "-f d");
     expect([out, err]).toEqual(["1 object, no mistakes\n", expect.stringMatching(/d\/sub\/; -R/)]);
