@@ -5,7 +5,6 @@
  */
 
 import { setImmediate, setTimeout } from "node:timers/promises";
-import { isDeepStrictEqual } from "node:util";
 import { GrapevineError } from "../../core/errors.ts";
 import type { PolicyDocument, PolicyKey, PolicyObject } from "../../core/policy.ts";
 import type { DecisionRecord } from "../../core/record.ts";
@@ -27,7 +26,6 @@ import {
   signPolicy,
 } from "../../membership/policies/statement.ts";
 import { hasEnded, withoutEnded } from "../../policies/documents/injected-faults.ts";
-import { faultsOf, keyOfObject } from "../../policies/documents/kinds.ts";
 import { PolicyIndex } from "../../policies/documents/policy-index.ts";
 import { gatewayPorts } from "../../policies/gateways/gateway-routing.ts";
 import { CompiledRouting } from "../../policies/routes/routing.ts";
@@ -37,15 +35,7 @@ import { type MeshFacts, PARENT_ONLY_ROUTED, statusOf } from "../../policies/sta
 import type { NodeIdentity } from "../../transport/identity/node-identity.ts";
 import type { StoredPolicy } from "../../transport/storage/contract.ts";
 import { faultOfUpdate } from "./broken-updates.ts";
-import {
-  isSecret,
-  type SecretReader,
-  signedContent,
-  type WantedPolicy,
-  wantedPolicies,
-} from "./changes.ts";
-import { describeFault, pathText } from "./faults.ts";
-import { checkObject } from "./policy-file.ts";
+import { isSecret, type SecretReader, signedContent, wantedPolicies } from "./changes.ts";
 import {
   previewRequest,
   replay,
@@ -53,8 +43,8 @@ import {
   type SupposedRequest,
   withGateways,
 } from "./preview.ts";
-import { withReadKeys } from "./read-keys.ts";
 import { isPlainSecret, readersOf, withoutSeals } from "./secrets.ts";
+import { mistakeInSigned, readObjects, titleOf } from "./submitted.ts";
 
 /** A live agent whose certificate lets it serve Gateways. */
 export interface GatewayAgent extends SecretReader {
@@ -403,8 +393,6 @@ class Pieces {
   }
 }
 
-const titleOf = ({ kind, namespace, name }: PolicyKey) => `${kind} ${namespace}/${name}`;
-
 function problemsOf(status: Status = {}): readonly string[] {
   const { parents = [], ancestors = [], listeners = [] } = status;
   const problems = [status, ...parents, ...ancestors, ...listeners]
@@ -415,35 +403,6 @@ function problemsOf(status: Status = {}): readonly string[] {
     .filter(({ reason }) => !SUMMARIES.includes(reason))
     .map(({ reason, message }) => `${reason}: ${message}`);
   return [...new Set(problems)];
-}
-
-/** Throws `policy_invalid` with every mistake. */
-function readObjects(inputs: readonly unknown[], namespace: string): readonly WantedPolicy[] {
-  const checked = inputs.map((input) => checkObject(input));
-  const problems = checked.flatMap(({ mistakes }, at) =>
-    mistakes.map((fault) => `${pathText(["objects", at, ...fault.path])}: ${describeFault(fault)}`),
-  );
-  if (problems.length > 0) throw new GrapevineError("policy_invalid", problems.join("\n"));
-  const objects = checked.map(({ object }) => object);
-  const seen = new Map<string, number>();
-  for (const [at, object] of objects.entries()) {
-    const key = keyOfObject(object, namespace);
-    const first = seen.get(keyOf(key)) ?? at;
-    seen.set(keyOf(key), first);
-    if (isDeepStrictEqual(objects[first], object)) continue;
-    const message = `objects[${at}]: ${titleOf(key)} is defined differently in objects[${first}]`;
-    throw new GrapevineError("policy_invalid", `${message}; rename or remove one`);
-  }
-  return wantedPolicies(objects, namespace);
-}
-
-/** A signed object cannot be corrected here, and an older command may have signed it unchecked. */
-function mistakeInSigned(object: PolicyObject): string | undefined {
-  if (object["kind"] === "Secret" || faultsOf(object).length > 0) return undefined;
-  const [fault] = checkObject(object).mistakes;
-  if (fault !== undefined) return `${pathText(fault.path)}: ${describeFault(fault)}`;
-  if (withReadKeys(object).warning === undefined) return undefined;
-  return "it has keys that Grapevine does not read; remove them, or sign it with a newer command";
 }
 
 const REMEDY =
