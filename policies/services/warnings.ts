@@ -120,7 +120,7 @@ function bypassWarning(
   if (backend === parent || (instances.length > 0 && areParents)) return undefined;
   const ofBackend = protectionOf(backend, documents);
   const missing = protectionOf(parent, documents).filter((policy) => {
-    return !ofBackend.some((other) => other === policy || isAtLeast(other, policy));
+    return !ofBackend.some((other) => other === policy || hasSameRules(other, policy));
   });
   if (missing.length === 0) return undefined;
   const names = missing.map(({ kind, namespace, name }) => `${kind} ${namespace}/${name}`);
@@ -152,7 +152,7 @@ function isProtection(document: PolicyDocument): boolean {
 }
 
 /** Only a policy with the same rules is known to be as strict. */
-function isAtLeast(one: PolicyDocument, other: PolicyDocument): boolean {
+function hasSameRules(one: PolicyDocument, other: PolicyDocument): boolean {
   if (one.kind !== other.kind) return false;
   const [rules, wanted] = [one, other].map((each) => {
     const { targetRefs: _, ...rest } = specOf(each);
