@@ -128,6 +128,7 @@ describe("explain", () => {
       candidates: { verdict: string }[];
     };
     expect(record).toMatchObject({ service: "default/web", path: "/explained" });
+    expect(record).toMatchObject({ notRetried: null, notRepeated: null });
     expect(record.attempts).toMatchObject([{ outcome: "answered" }]);
     expect(record.candidates.filter(({ verdict }) => verdict === "chosen")).toHaveLength(1);
   });
