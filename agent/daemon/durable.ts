@@ -3,10 +3,45 @@
  * which only speeds up the next start.
  */
 import { parseServiceName } from "../../core/names.ts";
+import type { PolicyDocument } from "../../core/policy.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
+import { PolicyStore } from "../../membership/policies/policy-store.ts";
+import { type PolicyStatement, readPolicy } from "../../membership/policies/statement.ts";
+import { FORMAT_MAX, storedFormatOf } from "../../policies/stored-format.ts";
 import type { AgentState } from "../../transport/storage/contract.ts";
+import type { PolicyFormats } from "../../transport/storage/policy-table.ts";
 import type { RegistrationStore } from "../registrations/store.ts";
+
+/** The log names this many of the objects that raise the format. */
+const REASONS_MAX = 20;
+
+/** `tell` receives a line for the log whenever the objects that prevent a rollback change. */
+export function policyFormats(tell: (message: string) => void): PolicyFormats {
+  const parsed = new WeakMap<Uint8Array, PolicyStatement | string>();
+  let told = "";
+  const of = (messages: readonly Uint8Array[]) => {
+    // Replaced versions are deleted later than their successors are stored.
+    const store = new PolicyStore();
+    for (const message of messages) {
+      const statement = parsed.get(message) ?? readPolicy(message);
+      parsed.set(message, statement);
+      if (typeof statement !== "string" && store.noveltyOf(statement) === "new")
+        store.put(statement);
+    }
+    const inForce = [...store.objects()].map(([current]) => current as PolicyDocument);
+    const { format, reasons } = storedFormatOf(inForce);
+    const more = reasons.length > REASONS_MAX ? [`${reasons.length - REASONS_MAX} more`] : [];
+    const why = [...reasons.slice(0, REASONS_MAX), ...more].join("; ");
+    if (why !== told) {
+      const effect = why === "" ? "open again" : `refuse, because they would ignore that ${why}`;
+      tell(`the data directory has format ${format}, which older releases ${effect}`);
+    }
+    told = why;
+    return format;
+  };
+  return { max: FORMAT_MAX, of };
+}
 
 export function registrationStore(state: AgentState): RegistrationStore {
   return {

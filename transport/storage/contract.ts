@@ -77,7 +77,6 @@ export interface AgentState {
   deleteDocument(key: DocumentKey): void;
   /** Deletes all documents of the owner. */
   forgetOwner(owner: NodeId): void;
-  /** As of the start. */
   policies(): StoredPolicy[];
   /** Stores all of them, or rejects and stores none. */
   putPolicies(policies: readonly StoredPolicy[]): Promise<void>;

@@ -10,7 +10,8 @@ import { GrapevineError } from "../../core/errors.ts";
 /** How long a write waits for another process, such as a backup. */
 export const BUSY_TIMEOUT_MS = 2_000;
 
-const SCHEMA_VERSION = 1;
+/** Later formats have the same tables; they only keep out agents that would ignore a policy. */
+export const FIRST_FORMAT = 1;
 const SCHEMA = `
   CREATE TABLE facts (key TEXT PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID;
   CREATE TABLE registrations (
@@ -43,18 +44,18 @@ export interface OpenedDatabase {
 }
 
 /** Throws `data_dir_invalid` if the database is from a newer version, or SQLite's error. */
-export function openDatabase(path: string): OpenedDatabase {
+export function openDatabase(path: string, formatMax = FIRST_FORMAT): OpenedDatabase {
   // SQLite treats an empty file as a new database, but here it is a truncated one.
   const isCutOff = existsSync(path) && statSync(path).size === 0;
   try {
     const warning = isCutOff ? `${path} was empty; ${WITHOUT_EARLIER}` : undefined;
-    return { database: openChecked(path), warning };
+    return { database: openChecked(path, formatMax), warning };
   } catch (error) {
     if (!isCorruption(error)) throw error;
     const aside = setAside(path);
     const why = (error instanceof Error ? error.message : String(error)).replaceAll(/\s+/g, " ");
     return {
-      database: openChecked(path),
+      database: openChecked(path, formatMax),
       warning: `${path} was damaged (${why}) and has been moved to ${aside}; ${WITHOUT_EARLIER}`,
     };
   }
@@ -80,20 +81,24 @@ export function change(
   }
 }
 
+export function formatOf(database: DatabaseSync): number {
+  return Number(database.prepare("PRAGMA user_version").get()?.["user_version"]);
+}
+
 export function isCorruption(error: unknown): boolean {
   const code = (error as { errcode?: number }).errcode;
   // The low byte of extended codes is the primary code.
   return code !== undefined && [SQLITE_CORRUPT, SQLITE_NOTADB].includes(code & 0xff);
 }
 
-function openChecked(path: string): DatabaseSync {
+function openChecked(path: string, formatMax: number): DatabaseSync {
   const database = new DatabaseSync(path, { timeout: BUSY_TIMEOUT_MS });
   try {
     database.exec("PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;");
     const check = database.prepare("PRAGMA quick_check(1)").get() as { quick_check: string };
     if (check.quick_check !== "ok") throw corruption(check.quick_check);
     chmodSync(path, 0o600);
-    migrate(database, path);
+    migrate(database, path, formatMax);
     database.exec(POLICIES);
     return database;
   } catch (error) {
@@ -102,19 +107,18 @@ function openChecked(path: string): DatabaseSync {
   }
 }
 
-function migrate(database: DatabaseSync, path: string): void {
-  const { user_version: version } = database.prepare("PRAGMA user_version").get() as {
-    user_version: number;
-  };
-  if (version === SCHEMA_VERSION) return;
-  if (version > SCHEMA_VERSION) {
+function migrate(database: DatabaseSync, path: string, formatMax: number): void {
+  const version = formatOf(database);
+  if (version > formatMax) {
     throw new GrapevineError(
       "data_dir_invalid",
       `${path} was written by a newer version of Grapevine (format ${version}, supported ` +
-        `${SCHEMA_VERSION}); use that version, or another --data-dir`,
+        `${formatMax}). It may hold policies that this version would ignore: start the newer ` +
+        "version and delete those that its log names, or use another --data-dir",
     );
   }
-  database.exec(`BEGIN; ${SCHEMA} PRAGMA user_version = ${SCHEMA_VERSION}; COMMIT;`);
+  if (version >= FIRST_FORMAT) return;
+  database.exec(`BEGIN; ${SCHEMA} PRAGMA user_version = ${FIRST_FORMAT}; COMMIT;`);
 }
 
 function setAside(path: string): string {

@@ -18,9 +18,15 @@ import type {
   StoredRegistration,
 } from "./contract.ts";
 import { lockDataDir, unusable } from "./data-dir.ts";
-import { type Change, change, openDatabase } from "./database.ts";
+import { type Change, change, FIRST_FORMAT, formatOf, openDatabase } from "./database.ts";
 import type { HeldLock } from "./directory-lock.ts";
 import { readEpoch, writeEpoch } from "./epoch-file.ts";
+import {
+  formatChange,
+  type PolicyChange,
+  type PolicyFormats,
+  PolicyTable,
+} from "./policy-table.ts";
 import { WriteBehind } from "./write-behind.ts";
 import { WriteCheck } from "./write-check.ts";
 import { Writer } from "./writer.ts";
@@ -30,8 +36,11 @@ const SURPLUS_PEERS =
   "DELETE FROM peers WHERE id IN (SELECT id FROM peers ORDER BY last_seen DESC LIMIT -1 OFFSET ?)";
 /** How often the agent tests whether it can write. */
 const CHECK_INTERVAL_MS = 10_000;
+const ONE_FORMAT: PolicyFormats = { max: FIRST_FORMAT, of: () => FIRST_FORMAT };
 
 export interface OpenStateOptions {
+  /** By default, there is only the first format. */
+  readonly formats?: PolicyFormats;
   /** Called if peers or documents cannot be written; the write is retried. */
   readonly onWarning?: (warning: string) => void;
   /** Default CHECK_INTERVAL_MS. */
@@ -46,7 +55,8 @@ export function openState(dir: string, options: OpenStateOptions = {}): AgentSta
   const path = resolve(dir);
   const lock = lockDataDir(path);
   try {
-    const { database, warning } = openDatabase(join(path, DATABASE));
+    const { max } = options.formats ?? ONE_FORMAT;
+    const { database, warning } = openDatabase(join(path, DATABASE), max);
     const warnings = warning === undefined ? [] : [warning];
     return new SqliteState(path, database, lock, warnings, options);
   } catch (cause) {
@@ -63,7 +73,9 @@ class SqliteState implements AgentState {
   readonly #database: DatabaseSync;
   readonly #lock: HeldLock;
   readonly #writer: Writer;
-  readonly #behind: WriteBehind;
+  readonly #behind: WriteBehind<Change>;
+  readonly #policies: PolicyTable;
+  readonly #policiesBehind: WriteBehind<PolicyChange>;
   readonly #check: WriteCheck;
   #closed: Promise<void> | undefined;
 
@@ -72,7 +84,7 @@ class SqliteState implements AgentState {
     database: DatabaseSync,
     lock: HeldLock,
     warnings: readonly string[],
-    { onWarning, checkIntervalMs = CHECK_INTERVAL_MS }: OpenStateOptions,
+    { onWarning, checkIntervalMs = CHECK_INTERVAL_MS, formats = ONE_FORMAT }: OpenStateOptions,
   ) {
     const file = join(dir, DATABASE);
     this.#dir = dir;
@@ -81,11 +93,20 @@ class SqliteState implements AgentState {
     this.#lock = lock;
     this.warnings = warnings;
     this.#writer = new Writer(file, database);
+    const stored = this.#all("SELECT * FROM policies ORDER BY hash").flatMap(({ hash, bytes }) =>
+      bytes instanceof Uint8Array ? [{ hash: String(hash), bytes }] : [],
+    );
+    this.#policies = new PolicyTable(stored, this.#writer, formats);
+    // An older agent stores the policies of its peers, even those that it does not enforce.
+    const { format } = this.#policies;
+    if (format !== formatOf(database)) change(database, [formatChange(format)], true);
     this.#check = new WriteCheck(dir, this.#writer, checkIntervalMs);
-    this.#behind = new WriteBehind(this.#writer, (why) => {
+    const onFailure = (what: string) => (why: string) => {
       this.#check.suspect();
-      onWarning?.(`cannot store known members in ${dir}: ${why}`);
-    });
+      onWarning?.(`cannot store ${what} in ${dir}: ${why}`);
+    };
+    this.#behind = new WriteBehind(this.#writer, onFailure("known members"));
+    this.#policiesBehind = new WriteBehind(this.#policies, onFailure("policies"));
   }
 
   nodeName(): string | undefined {
@@ -245,20 +266,15 @@ class SqliteState implements AgentState {
   }
 
   policies(): StoredPolicy[] {
-    return this.#all("SELECT * FROM policies ORDER BY hash").flatMap(({ hash, bytes }) =>
-      bytes instanceof Uint8Array ? [{ hash: String(hash), bytes }] : [],
-    );
+    return this.#policies.policies;
   }
 
-  async putPolicies(policies: readonly StoredPolicy[]): Promise<void> {
-    await this.#writeAll(
-      "policies",
-      policies.map(({ hash, bytes }) => policyChange(hash, bytes)),
-    );
+  putPolicies(policies: readonly StoredPolicy[]): Promise<void> {
+    return this.#watch("policies", this.#policies.write(policies, true));
   }
 
   keepPolicy(hash: string, bytes: Uint8Array | undefined): void {
-    this.#behind.add(`policy ${hash}`, policyChange(hash, bytes));
+    this.#policiesBehind.add(hash, { hash, bytes });
   }
 
   fault(): string | undefined {
@@ -277,6 +293,8 @@ class SqliteState implements AgentState {
     try {
       await this.#check.stop();
       await this.#behind.close();
+      await this.#policiesBehind.close();
+      await this.#policies.settled();
       await this.#writer.close();
       this.#database.close();
     } finally {
@@ -304,9 +322,13 @@ class SqliteState implements AgentState {
   }
 
   /** Resolves with the number of changed rows once they are on disk. */
-  async #writeAll(what: string, changes: readonly Change[]): Promise<number> {
+  #writeAll(what: string, changes: readonly Change[]): Promise<number> {
+    return this.#watch(what, this.#writer.write(changes, true));
+  }
+
+  async #watch<Result>(what: string, write: Promise<Result>): Promise<Result> {
     try {
-      return await this.#writer.write(changes, true);
+      return await write;
     } catch (cause) {
       this.#check.suspect();
       throw this.#failure(what, cause);
@@ -334,12 +356,6 @@ class SqliteState implements AgentState {
 function factChange(key: string, value: string): Change {
   const query = "INSERT INTO facts VALUES (?, ?) ON CONFLICT DO UPDATE SET value = excluded.value";
   return { query, values: [key, value] };
-}
-
-function policyChange(hash: string, bytes: Uint8Array | undefined): Change {
-  return bytes === undefined
-    ? { query: "DELETE FROM policies WHERE hash = ?", values: [hash] }
-    : { query: "INSERT OR REPLACE INTO policies VALUES (?, ?)", values: [hash, bytes] };
 }
 
 function rowOf({ owner, part }: DocumentKey): string {

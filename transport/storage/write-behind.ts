@@ -2,22 +2,24 @@
  * Data that only speeds up the next start: known members, their documents, and policies. It is written
  * once per second, in one transaction. Of each row, only the latest value counts.
  */
-import type { Change } from "./database.ts";
-import type { Writer } from "./writer.ts";
 
 const WRITE_BEHIND_MS = 1_000;
 /** After a failed write: full disks usually stay full for a while. */
 const RETRY_MS = 30_000;
 
-export class WriteBehind {
-  readonly #writer: Writer;
+interface Target<Change> {
+  write(changes: readonly Change[], isDurable: boolean): Promise<unknown>;
+}
+
+export class WriteBehind<Change> {
+  readonly #writer: Target<Change>;
   readonly #onFailure: (why: string) => void;
   /** The last change of each row that is not written. */
   #pending = new Map<string, Change>();
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
-  constructor(writer: Writer, onFailure: (why: string) => void) {
+  constructor(writer: Target<Change>, onFailure: (why: string) => void) {
     this.#writer = writer;
     this.#onFailure = onFailure;
   }
