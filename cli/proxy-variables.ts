@@ -1,25 +1,48 @@
 /** Environment variables that make unmodified programs use the agent's proxy. */
+import type { Outside } from "./relay.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** `proxy`: its URL. */
 export function proxyVariables(env: Environment, proxy: string): Record<string, string> {
   const noProxy = directHosts(env).join(",");
-  const former = env["https_proxy"] ?? env["HTTPS_PROXY"];
-  const isOwn =
-    former === undefined ||
-    URL.parse(former)?.host === new URL(proxy).host ||
-    isInherited(env, former);
   return {
     http_proxy: proxy,
     HTTP_PROXY: proxy,
-    // grpc-go reads only these, even without TLS. Another proxy may be the only way to the internet.
-    ...(isOwn ? { https_proxy: proxy, HTTPS_PROXY: proxy } : {}),
     no_proxy: noProxy,
     NO_PROXY: noProxy,
     // Node's own HTTP clients read http_proxy only if this is set.
     NODE_USE_ENV_PROXY: env["NODE_USE_ENV_PROXY"] ?? "1",
   };
+}
+
+/**
+ * The way that HTTPS takes in this environment: "agent" if it already leads to `proxy`. Undefined if a relay
+ * cannot stand in for it, such as SOCKS, or if the user has switched it off with an empty value.
+ */
+export function httpsRoute(env: Environment, proxy: string): Outside | undefined {
+  const former = env["https_proxy"] ?? env["HTTPS_PROXY"];
+  // Some clients fall back to all_proxy and others ignore it, so no relay can do what each would have done.
+  if (former === undefined) return env["all_proxy"] || env["ALL_PROXY"] ? undefined : "direct";
+  if (leadsTo(former, proxy)) return "agent";
+  const url = URL.parse(former.includes("://") ? former : `http://${former}`);
+  // Clients disagree about the default port.
+  return url?.protocol === "http:" && /:\d+\/?$/.test(former) ? url : undefined;
+}
+
+/** For grpc-go, which reads only these, even without TLS. */
+export function httpsVariables(proxy: string): Record<string, string> {
+  return { https_proxy: proxy, HTTPS_PROXY: proxy };
+}
+
+/** Other gRPC libraries prefer https_proxy to http_proxy; this variable keeps them with the agent. */
+export function grpcVariables(env: Environment, proxy: string): Record<string, string> {
+  const former = env["grpc_proxy"] ?? env["https_proxy"] ?? env["HTTPS_PROXY"];
+  return former === undefined || leadsTo(former, proxy) ? { grpc_proxy: proxy } : {};
+}
+
+function leadsTo(url: string, proxy: string): boolean {
+  return URL.parse(url)?.host === new URL(proxy).host;
 }
 
 /**
@@ -30,7 +53,9 @@ export function javaOptions(env: Environment, proxy: string, program: readonly s
   const { hostname, port } = new URL(proxy);
   const former = env["JAVA_TOOL_OPTIONS"] ?? "";
   const direct = directHosts(env).flatMap(javaPatternsOf);
-  const own = [isInherited(env, env["http_proxy"]) ? "" : former, ...program].join(" ");
+  // An outer `grapevine run` has set the options for another workload.
+  const isInherited = env["GRAPEVINE_WORKLOAD"] !== undefined;
+  const own = [isInherited ? "" : former, ...program].join(" ");
   const options = ["http", "https"]
     .filter((scheme) => !own.includes(`-D${scheme}.proxyHost=`))
     .map((scheme) => `-D${scheme}.proxyHost=${hostname} -D${scheme}.proxyPort=${port}`);
@@ -38,11 +63,6 @@ export function javaOptions(env: Environment, proxy: string, program: readonly s
     options.push(`-Dhttp.nonProxyHosts=${direct.join("|")}`);
   // The last of two equal options counts.
   return [former, ...options].join(" ").trim();
-}
-
-/** Whether an outer `grapevine run` has set the variable, for another workload. */
-function isInherited(env: Environment, proxy: string | undefined): boolean {
-  return env["GRAPEVINE_WORKLOAD"] !== undefined && proxy === env["http_proxy"];
 }
 
 function directHosts(env: Environment): string[] {

@@ -15,9 +15,16 @@ import { type Call, type Command, usageError } from "../command.ts";
 import { Lease } from "../lease.ts";
 import { print } from "../output.ts";
 import { type RunResult, runProgram } from "../program.ts";
-import { type Environment, javaOptions, proxyVariables } from "../proxy-variables.ts";
+import {
+  type Environment,
+  grpcVariables,
+  httpsRoute,
+  httpsVariables,
+  javaOptions,
+  proxyVariables,
+} from "../proxy-variables.ts";
 import { REGISTRATION_FLAGS, readInstanceId, readRegistrationBody } from "../registration-flags.ts";
-import { openRelay } from "../relay.ts";
+import { type Outside, openRelay } from "../relay.ts";
 import { readServiceName, shortName } from "../service-names.ts";
 import { addWorkload } from "../workloads.ts";
 
@@ -78,18 +85,16 @@ async function run(call: Call): Promise<number> {
     const hasProxy = addresses.proxy !== "off";
     const own = hasProxy ? await proxyOf(agent, workload, as !== undefined) : undefined;
     const warn = (text: string) => terminal.err(`grapevine: ${text}\n`);
-    const canRelay = own !== undefined && process.platform === "linux";
-    using relay = canRelay ? await openRelay(own, warn) : undefined;
-    const isRelayed = values.has("relay") || isDotnet(program);
-    if (values.has("relay") && relay === undefined)
+    if (values.has("relay") && (own === undefined || process.platform !== "linux"))
       warn("--relay has no effect without Linux, a proxy and a workload identity");
+    using relays = new DisposableStack();
+    const proxy = own ?? (hasProxy ? `http://${addresses.proxy}` : "off");
+    const urls = await proxyUrls(call, proxy, async (outside) => {
+      return relays.use(await openRelay(proxy, warn, outside)).url;
+    });
     result = await runProgram(program, {
       env: programEnvironment(terminal.env, {
-        proxy:
-          (isRelayed ? relay?.url : undefined) ??
-          own ??
-          (hasProxy ? `http://${addresses.proxy}` : "off"),
-        relay: relay?.url,
+        ...urls,
         program,
         socket: agent.socket,
         service: service && `${service.namespace}/${service.name}`,
@@ -110,6 +115,29 @@ async function run(call: Call): Promise<number> {
     print(call, { ...registered, ...result }, () => "");
   }
   return result.exitCode;
+}
+
+/**
+ * Only http_proxy leads all of a program's requests to the agent. https_proxy and Java's options are set to
+ * reach the mesh, so their relays take other hosts the way that the program would have gone without them.
+ */
+async function proxyUrls(
+  { terminal, values, program }: Call,
+  proxy: string,
+  open: (outside: Outside) => Promise<string>,
+): Promise<Pick<ProgramFacts, "proxy" | "relay" | "https">> {
+  if (proxy === "off" || process.platform !== "linux") return { proxy };
+  const http = values.has("relay") || isDotnet(program) ? await open("agent") : proxy;
+  const relay = await open("direct");
+  const route = httpsRoute(terminal.env, proxy);
+  if (route === undefined || (route === "direct" && isNode(program))) return { proxy: http, relay };
+  const https = route === "agent" ? http : route === "direct" ? relay : await open(route);
+  return { proxy: http, relay, https };
+}
+
+/** Without https_proxy, its fetch sends HTTPS through http_proxy, where --egress applies. */
+function isNode([file = ""]: readonly string[]): boolean {
+  return ["node", "nodejs", "npm", "npx"].includes(basename(file));
 }
 
 /** The runtime itself, or an executable that it has built. .NET sends credentials only when it is asked for them. */
@@ -145,8 +173,10 @@ async function proxyOf(
 interface ProgramFacts {
   /** The address of the proxy, with the credentials of the program; "off" without one. */
   readonly proxy: string;
-  /** The URL that needs no credentials to lead there as the workload. */
-  readonly relay?: string | undefined;
+  /** For Java: the URL that needs no credentials to lead to the mesh as the workload. */
+  readonly relay?: string;
+  /** Absent if https_proxy stays as it is. */
+  readonly https?: string;
   readonly program?: readonly string[];
   readonly socket: string;
   /** Undefined if nothing is registered. */
@@ -159,7 +189,7 @@ interface ProgramFacts {
 /** Environment variables that make unmodified programs use the agent's proxy. */
 export function programEnvironment(
   env: Environment,
-  { proxy, relay = proxy, program = [], socket, service, instance, workload }: ProgramFacts,
+  { proxy, relay, https, program = [], socket, service, instance, workload }: ProgramFacts,
 ): Record<string, string | undefined> {
   const own = {
     ...env,
@@ -171,6 +201,7 @@ export function programEnvironment(
   return {
     ...own,
     ...proxyVariables(env, proxy),
-    JAVA_TOOL_OPTIONS: javaOptions(env, relay, program),
+    ...(https === undefined ? {} : { ...httpsVariables(https), ...grpcVariables(env, proxy) }),
+    ...(relay === undefined ? {} : { JAVA_TOOL_OPTIONS: javaOptions(env, relay, program) }),
   };
 }

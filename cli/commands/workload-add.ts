@@ -4,7 +4,7 @@ import { GrapevineError } from "../../core/errors.ts";
 import { type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
-import { proxyVariables } from "../proxy-variables.ts";
+import { httpsVariables, proxyVariables } from "../proxy-variables.ts";
 import { readServiceName } from "../service-names.ts";
 import { addWorkload } from "../workloads.ts";
 
@@ -34,6 +34,11 @@ export const command: Command = {
       placeholder: "UID",
       summary: "make this user the owner of the file; requires root",
     },
+    {
+      name: "https-proxy",
+      kind: "switch",
+      summary: "also set https_proxy, which grpc-go needs; --egress then applies to HTTPS",
+    },
   ],
   examples: [
     "grapevine workload add shop/orders",
@@ -53,7 +58,10 @@ export const command: Command = {
         "the agent has no proxy (--http-proxy off), which programs need to identify themselves";
       throw new GrapevineError("invalid_argument", message);
     }
-    const variables = Object.entries(proxyVariables(terminal.env, added.proxy));
+    const variables = Object.entries({
+      ...proxyVariables(terminal.env, added.proxy),
+      ...(values.has("https-proxy") ? httpsVariables(added.proxy) : {}),
+    });
     const text = variables.map(([name, value]) => `${name}=${value}\n`).join("");
     if (path === undefined) return print(call, added, () => text);
     const { writeSecretFile } = await import("../../transport/identity/files.ts");

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { programEnvironment } from "../../cli/commands/run.ts";
+import { httpsRoute } from "../../cli/proxy-variables.ts";
 import { FakeAgent } from "./terminal.ts";
 
 const CLI = fileURLToPath(new URL("../../cli/grapevine.js", import.meta.url));
@@ -158,12 +159,30 @@ describe("the environment of the program", () => {
   });
 
   it.each([
-    [{}, "http://127.0.0.1:1"],
-    [{ https_proxy: "http://default.other:x@127.0.0.1:1" }, "http://127.0.0.1:1"],
-    [{ https_proxy: "http://company:3128" }, "http://company:3128"],
-    [{ https_proxy: "" }, ""],
-  ])("with %j has the https_proxy %j, which grpc-go reads", (env, expected) => {
-    expect(programEnvironment(env, facts)["https_proxy"]).toBe(expected);
+    [{}, "direct"],
+    [{ https_proxy: "http://default.other:x@127.0.0.1:1" }, "agent"],
+    [{ https_proxy: "http://company:3128" }, "http://company:3128/"],
+    [{ HTTPS_PROXY: "company:3128" }, "http://company:3128/"],
+    [{ https_proxy: "company" }, undefined],
+    [{ https_proxy: "socks5://company:1080" }, undefined],
+    [{ ALL_PROXY: "socks5://company:1080" }, undefined],
+    [{ https_proxy: "" }, undefined],
+  ])("with %j sends HTTPS this way: %s", (env, expected) => {
+    expect(httpsRoute(env, facts.proxy)?.toString()).toBe(expected);
+  });
+
+  it("leaves HTTPS and Java alone without a relay", () => {
+    const names = Object.keys(programEnvironment({}, facts));
+    expect(names.filter((name) => /https|grpc|java/i.test(name))).toEqual([]);
+  });
+
+  it.each([
+    [{}, facts.proxy],
+    [{ grpc_proxy: "http://company:3128" }, "http://company:3128"],
+    [{ https_proxy: "http://company:3128" }, undefined],
+  ])("with %j has the grpc_proxy %s", (env, expected) => {
+    const https = "http://127.0.0.1:2";
+    expect(programEnvironment(env, { ...facts, https })["grpc_proxy"]).toBe(expected);
   });
 
   it("leads Java to the relay, but keeps its options and a proxy of its own", () => {

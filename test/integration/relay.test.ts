@@ -1,5 +1,6 @@
 /** The relay of `grapevine run`, for programs that send no credentials to their proxy. */
 import { execFile } from "node:child_process";
+import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { openRelay } from "../../cli/relay.ts";
@@ -14,7 +15,7 @@ describe.runIf(process.platform === "linux" && !isMissing("curl"))("a relay", ()
   const fleet = new Fleet();
   let agent: AgentProcess;
   beforeAll(async () => {
-    agent = await fleet.agent("a");
+    agent = await fleet.agent("a", { args: ["--egress", "deny"] });
     for (const name of ["one", "two"]) {
       const port = await fleet.server(({ headers }, response) =>
         response.end(`${name} ${headers["grapevine-caller"]}\n`),
@@ -48,6 +49,72 @@ describe.runIf(process.platform === "linux" && !isMissing("curl"))("a relay", ()
     ]);
   });
 
+  /** Answers with the request's target, its login to a proxy, and the length of its body. */
+  const outsideServer = () =>
+    fleet.server(async (request, response) => {
+      const { length } = await text(request);
+      response.end(`${request.url} ${request.headers["proxy-authorization"]} ${length}\n`);
+    });
+  const runScript = async (script: string) => {
+    const words = ["run", "--as", "shop/job", "--", "sh", "-c", script];
+    return (await fleet.command(agent, words)).stdout.trim().split("\n");
+  };
+
+  it("leads https_proxy to the mesh as the workload, and past --egress deny elsewhere", async () => {
+    const url = `http://127.0.0.1:${await outsideServer()}/a?b`;
+    const curl = "curl -s --noproxy '' -x";
+    expect(
+      await runScript(
+        `${curl} $https_proxy -p http://one.mesh/; ${curl} $https_proxy -p ${url};` +
+          `${curl} $https_proxy -pw '%{http_connect}\\n' http://127.0.0.1:1/; ${curl} $http_proxy ${url}`,
+      ),
+    ).toEqual([
+      expect.stringMatching(IDENTITY),
+      "/a?b undefined 0",
+      "502",
+      expect.stringContaining("--egress deny"),
+    ]);
+  });
+
+  it("sends each request of a connection its own way", async () => {
+    const url = `http://127.0.0.1:${await outsideServer()}/a?b`;
+    const curl = "curl -s --noproxy '' -x $https_proxy -w '%{num_connects}\\n' --data-binary @-";
+    const urls = `http://one.mesh/ http://two.mesh/ ${url} http://one.mesh/`;
+    const inMesh = expect.stringMatching(IDENTITY);
+    expect(await runScript(`head -c 200000 /dev/zero | ${curl} ${urls}`)).toEqual(
+      [
+        [inMesh, "1"],
+        [inMesh, "0"],
+        ["/a?b undefined 200000", "0"],
+        [inMesh, "1"],
+      ].flat(),
+    );
+  });
+
+  it("hands outside hosts to the user's own proxy, with its login", async () => {
+    const company = new URL(`http://me:p%40ss@127.0.0.1:${await outsideServer()}`);
+    const { proxy } = (await fleet.api(agent, "PUT", "/v1/workloads/shop/job")) as {
+      proxy: string;
+    };
+    using relay = await openRelay(proxy, () => {}, company);
+    const curl = async (url: string) =>
+      (await promisify(execFile)("curl", ["-s", "-x", relay.url, url])).stdout.trim();
+    expect(await curl("http://far.invalid/")).toBe(
+      `http://far.invalid/ Basic ${btoa("me:p@ss")} 0`,
+    );
+    expect(await curl("http://one.mesh/")).toMatch(IDENTITY);
+  });
+
+  it("is absent from the variables of a workload, which have https_proxy only on request", async () => {
+    const names = async (...flags: string[]) =>
+      (await fleet.command(agent, ["workload", "add", "shop/job", ...flags])).stdout.match(
+        /^\w+/gm,
+      );
+    const usual = ["http_proxy", "HTTP_PROXY", "no_proxy", "NO_PROXY", "NODE_USE_ENV_PROXY"];
+    expect(await names()).toEqual(usual);
+    expect(await names("--https-proxy")).toEqual([...usual, "https_proxy", "HTTPS_PROXY"]);
+  });
+
   it.runIf(IS_ROOT)(
     "serves its own program after a change of user, and no other user",
     async () => {
@@ -55,7 +122,7 @@ describe.runIf(process.platform === "linux" && !isMissing("curl"))("a relay", ()
         proxy: string;
       };
       const warnings: string[] = [];
-      using relay = await openRelay(proxy, (text) => warnings.push(text));
+      using relay = await openRelay(proxy, (line) => warnings.push(line), "direct");
       const curl = `curl -s -x ${relay.url} http://one.mesh/`;
       const asNobody = async (script: string) => {
         const options = { uid: NOBODY, gid: NOBODY, cwd: "/" };
