@@ -18,10 +18,10 @@ import type { LocalTarget, RegisteredPort, Registration } from "./registration.t
 import { defaultInstanceId } from "./registration.ts";
 import type { RegisteredInstance, Row, ServedInstance } from "./row.ts";
 import { createRow, describeRow, hasSameCheck, isSameRow, keyOf } from "./row.ts";
-import { readRegistration, writeRegistration } from "./schema.ts";
 import { Sequencer } from "./sequencer.ts";
 import type { RegistrationStore } from "./store.ts";
-import { limitPorts, type TargetLimits } from "./target-limits.ts";
+import { guardOf, readStored, writeStored } from "./stored.ts";
+import { limitPorts, limitStoredPorts, type TargetLimits } from "./target-limits.ts";
 
 export interface RegistrationsChange {
   /** All instances, sorted by namespace, name and id. */
@@ -88,9 +88,16 @@ export class Registrations {
   async restore(): Promise<readonly string[]> {
     const unreadable: string[] = [];
     for (const [key, value] of this.#options.store.all()) {
-      const row = this.#rowFromDisk(key, value);
-      if (row === undefined) unreadable.push(key);
-      else this.#apply(row);
+      const stored = readStored(value);
+      const row = stored === undefined ? undefined : this.#rowFromDisk(key, stored);
+      if (stored === undefined || row === undefined) {
+        unreadable.push(key);
+        continue;
+      }
+      this.#apply(row);
+      if (guardOf(stored) === guardOf(row.registration)) continue;
+      // A disk that is full must not prevent the start; the next one writes the guard again.
+      await this.#sequencer.run(key, () => this.#write(row)).catch(() => {});
     }
     await this.#publish();
     return unreadable;
@@ -273,12 +280,11 @@ export class Registrations {
     }
   }
 
-  #rowFromDisk(key: string, value: unknown): Row | undefined {
-    const read = readRegistration(value);
-    const id = read.ok ? read.registration.id : undefined;
-    if (!read.ok || id === undefined || keyOf(read.registration, id) !== key) return undefined;
+  #rowFromDisk(key: string, stored: Registration): Row | undefined {
+    const { id } = stored;
+    if (id === undefined || keyOf(stored, id) !== key) return undefined;
     try {
-      const row = this.#row(read.registration, id, "api");
+      const row = this.#row(stored, id, "api", limitStoredPorts);
       this.#capacity.claim(row, this.#rows);
       this.#capacity.release(key);
       return row;
@@ -290,10 +296,10 @@ export class Registrations {
   }
 
   /** Throws `forbidden` for a target that is not allowed over the local API. */
-  #row(given: Registration, id: string, origin: "api" | "config"): Row {
+  #row(given: Registration, id: string, origin: "api" | "config", limit = limitPorts): Row {
     const { targetLimits } = this.#options;
     const isLimited = origin === "api" && targetLimits !== undefined;
-    const ports = isLimited ? limitPorts(given.ports, targetLimits) : given.ports;
+    const ports = isLimited ? limit(given.ports, targetLimits) : given.ports;
     const since = this.#rows.get(keyOf(given, id))?.since ?? this.#options.clock.now();
     return createRow({ ...given, ports }, id, origin, since);
   }
@@ -304,7 +310,7 @@ export class Registrations {
       if (this.#rows.get(row.key)?.registration.leaseMs === undefined) await store.delete(row.key);
       return;
     }
-    await store.put(row.key, writeRegistration({ ...row.registration, id: row.id }));
+    await store.put(row.key, writeStored({ ...row.registration, id: row.id }));
   }
 
   /**

@@ -25,6 +25,26 @@ export function limitPorts(
   }));
 }
 
+/**
+ * Like `limitPorts`, for stored targets. One that was accepted without limits stays in use. One that
+ * was admitted because of its directory is refused once that directory is no longer allowed.
+ */
+export function limitStoredPorts(
+  ports: readonly RegisteredPort[],
+  { folder }: TargetLimits,
+): readonly RegisteredPort[] {
+  return ports.map((port) => {
+    const { servicePort, target } = port;
+    const isLimited =
+      "unix" in target && (target.within !== undefined || isInside(target.unix, folder));
+    return isLimited ? { servicePort, target: limitSocket(target.unix, folder) } : port;
+  });
+}
+
+function isInside(unix: string, folder: string | undefined): boolean {
+  return folder !== undefined && resolve(unix).startsWith(resolve(folder) + sep);
+}
+
 function limitAddress(target: Extract<LocalTarget, { host: string }>): LocalTarget {
   const { host } = target;
   if (host === "localhost" || (isIP(host) !== 0 && isLoopback(host))) return target;
@@ -36,9 +56,7 @@ function limitAddress(target: Extract<LocalTarget, { host: string }>): LocalTarg
 }
 
 function limitSocket(unix: string, folder: string | undefined): LocalTarget {
-  if (folder !== undefined && resolve(unix).startsWith(resolve(folder) + sep)) {
-    return { unix, within: folder };
-  }
+  if (folder !== undefined && isInside(unix, folder)) return { unix, within: folder };
   const where = folder === undefined ? "no Unix socket" : `only Unix sockets in ${folder}`;
   throw new GrapevineError(
     "forbidden",

@@ -339,15 +339,51 @@ describe("Registrations", () => {
       expect(registrations.list()).toHaveLength(1);
     });
 
-    it("keep earlier registrations on disk, but do not use them", async () => {
-      const first = setUp();
-      await first.registrations.register(read({ ...inside, unix: "/run/docker.sock" }));
-      await first.registrations.close();
-      const second = setUp(first.disk, false, { folder: undefined });
-      expect(await second.registrations.restore()).toEqual(["default/web/in"]);
-      expect(second.events).toEqual(["refused default/web/in"]);
-      expect([second.registrations.list().length, first.disk.rows.size]).toEqual([0, 1]);
+    /** A row as releases without limits have stored it. */
+    function storedWithoutLimits(place: object): MemoryDisk {
+      const disk = new MemoryDisk();
+      const rest = { protocol: "http", version: "", weight: 1, tags: {}, servicePort: 80 };
+      disk.rows.set("default/web/in", {
+        namespace: "default",
+        name: "web",
+        id: "in",
+        ...rest,
+        ...place,
+      });
+      return disk;
+    }
+
+    it.each([
+      [{ unix: "/run/web.sock" }, undefined, { unix: "/run/web.sock" }],
+      [{ unix: "/run/web.sock" }, limits.folder, { unix: "/run/web.sock" }],
+      [{ address: "10.0.0.1:80" }, undefined, { host: "10.0.0.1", port: 80 }],
+    ])("keep %j in use if it was stored without limits", async (place, folder, target) => {
+      const { registrations } = setUp(storedWithoutLimits(place), false, { folder });
+      expect(await registrations.restore()).toEqual([]);
+      expect(registrations.target(web, "in", 80)).toEqual(target);
+      const another = read({ ...place, ports: undefined, id: "new" });
+      await expect(registrations.register(another)).rejects.toMatchObject({ short: "forbidden" });
     });
+
+    it.each(["this release", "a release that did not store the directory"])(
+      "never follow links out of the directory for a socket that %s admitted",
+      async (release) => {
+        const isOld = release !== "this release";
+        const disk = isOld ? storedWithoutLimits({ unix: inside.unix }) : new MemoryDisk();
+        if (!isOld) await setUp(disk, false, limits).registrations.register(read(inside));
+        const guarded = { unix: inside.unix, within: limits.folder };
+        for (const later of [limits, undefined]) {
+          const { registrations } = setUp(disk, false, later);
+          await registrations.restore();
+          expect(registrations.target(web, "in", 80)).toEqual(guarded);
+        }
+        for (const folder of [undefined, "/run/elsewhere"]) {
+          const { registrations, events } = setUp(disk, false, { folder });
+          expect(await registrations.restore()).toEqual(["default/web/in"]);
+          expect([events, disk.rows.size]).toEqual([["refused default/web/in"], 1]);
+        }
+      },
+    );
   });
 
   it("leave no timer behind", async () => {
