@@ -3,7 +3,7 @@ import { grpcStatusName } from "../../../core/http2/grpc.ts";
 import { memoize } from "../../../core/memoize.ts";
 import type { AttemptRecord, DecisionRecord } from "../../../core/record.ts";
 import type { TraceExport } from "../../config/otlp.ts";
-import { type Attribute, attribute } from "./values.ts";
+import { type Attribute, attribute, SharedAttribute, sharedAttribute } from "./values.ts";
 
 /** How a request or one of its attempts ended. */
 export type Ending = Pick<AttemptRecord, "status" | "grpcStatus" | "error" | "errorMessage">;
@@ -18,13 +18,23 @@ const OTHER = "_OTHER";
 const HTTP_PORT = 80;
 const GRPC_PATH = /^\/([\w.]+)\/(\w+)$/;
 
+const methodOf = sharedAttribute("http.request.method");
+const statusOf = memoize(
+  (status) => new SharedAttribute("http.response.status_code", Number(status)),
+);
 const serverOf = memoize((authority) => {
   const [, host = "", port] = /^\[?(.*?)\]?(?::(\d+))?$/s.exec(authority) ?? [];
-  return [attribute("server.address", host), attribute("server.port", Number(port ?? HTTP_PORT))];
+  return [
+    new SharedAttribute("server.address", host),
+    new SharedAttribute("server.port", Number(port ?? HTTP_PORT)),
+  ];
 });
 const serviceOf = memoize((service) => {
   const name = service.slice(service.indexOf("/") + 1);
-  const attributes = [attribute("peer.service", name), attribute("grapevine.service", service)];
+  const attributes = [
+    new SharedAttribute("peer.service", name),
+    new SharedAttribute("grapevine.service", service),
+  ];
   return { name, attributes };
 });
 
@@ -47,12 +57,12 @@ export function describeCall(record: DecisionRecord, ending: Ending, settings: T
   const attributes = call?.attributes ?? [];
   const errorType = errorTypeOf(ending);
   attributes.push(
-    attribute("http.request.method", isKnown ? method : OTHER),
+    methodOf(isKnown ? method : OTHER),
     ...serverOf(authority),
     attribute("url.full", `http://${authority}${path.startsWith("/") ? path : ""}`),
   );
   if (errorType !== undefined) attributes.push(attribute("error.type", errorType));
-  if (ending.status > 0) attributes.push(attribute("http.response.status_code", ending.status));
+  if (ending.status > 0) attributes.push(statusOf(String(ending.status)));
   if (!isKnown) attributes.push(attribute("http.request.method_original", method));
   attributes.push(attribute("url.path", path), ...service.attributes);
   if (call !== undefined) return call;

@@ -4,7 +4,6 @@ import type { Millis } from "../../../core/types.ts";
 import type { Signal } from "../../config/otlp-endpoint.ts";
 import type { Counter, MetricsRegistry } from "../metrics.ts";
 import type { Answer } from "./collector.ts";
-import type { SenderListener } from "./sender.ts";
 
 /** Losses are summed up: briefly before the first line about them, and longer between lines. */
 const FIRST_LINE_MS = 1_000;
@@ -16,7 +15,7 @@ const ITEMS: Readonly<Record<Signal, { name: string; sent: string; dropped: stri
   traces: {
     name: "spans",
     sent: "grapevine_spans_exported_total",
-    dropped: "grapevine_spans_dropped_total",
+    dropped: "grapevine_spans_lost_total",
   },
   metrics: {
     name: "metric points",
@@ -38,7 +37,7 @@ export interface ExportReportOptions {
   readonly write: (level: "info" | "warn", line: string) => void;
 }
 
-export class ExportReport implements SenderListener {
+export class ExportReport {
   readonly #options: ExportReportOptions;
   readonly #sent: Counter;
   readonly #dropped: Counter;

@@ -12,7 +12,7 @@ import { HttpCollector } from "./http.ts";
 import { logsOf } from "./logs.ts";
 import { MetricPoints, metricsOf, type Point } from "./metrics.ts";
 import { Resources } from "./resources.ts";
-import { Sender } from "./sender.ts";
+import { Sender, type SenderListener } from "./sender.ts";
 import { isSampled, type SpanSource, spanSourcesOf, tracesOf } from "./spans.ts";
 
 export interface ExporterOptions {
@@ -48,10 +48,20 @@ export class Exporter {
     const { traces, metrics, logs, resource } = options.settings;
     this.#options = options;
     this.#resources = new Resources(options.agent, resource);
+    const dropped = options.registry
+      .counter(
+        "grapevine_spans_dropped_total",
+        "Requests whose own span was lost on its way to the collector.",
+      )
+      .with();
     if (traces !== undefined) {
       const batching = { ...traces.batching, callsMax: CALLS_MAX };
-      this.#spans = this.#sender("traces", traces, batching, (sources) =>
-        tracesOf(sources, this.#resources, traces),
+      this.#spans = this.#sender(
+        "traces",
+        traces,
+        batching,
+        (sources) => tracesOf(sources, this.#resources, traces),
+        (lost) => dropped.increment(lost.filter(({ attempt }) => attempt === undefined).length),
       );
     }
     if (logs !== undefined) this.#sendLogs(logs);
@@ -119,6 +129,7 @@ export class Exporter {
     endpoint: OtlpEndpoint,
     batching: Batching & { readonly callsMax: number },
     encode: (items: readonly Item[]) => object,
+    onLost?: (items: readonly Item[]) => void,
   ): Sender<Item> {
     const { clock, log, registry } = this.#options;
     const write = (level: "info" | "warn", line: string) => {
@@ -126,10 +137,18 @@ export class Exporter {
       log.component("telemetry")[level](line);
       this.#isReportingOnLogs = false;
     };
-    const listener = new ExportReport({ signal, url: endpoint.url, clock, registry, write });
+    const report = new ExportReport({ signal, url: endpoint.url, clock, registry, write });
+    const listener: SenderListener<Item> = {
+      onAnswer: (answer) => report.onAnswer(answer),
+      onDelivered: (count) => report.onDelivered(count),
+      onLost(items, why) {
+        report.onLost(items.length, why);
+        onLost?.(items);
+      },
+    };
     const collector = new (endpoint.protocol === "grpc" ? GrpcCollector : HttpCollector)(endpoint);
     const sender = new Sender<Item>({ ...batching, collector, signal, clock, encode, listener });
-    this.#closers.push(() => sender.close().then(() => listener.flush()));
+    this.#closers.push(() => sender.close().then(() => report.flush()));
     return sender;
   }
 }

@@ -13,6 +13,7 @@ import {
   silence,
   USER_AGENT,
 } from "./collector.ts";
+import { stringifyExport } from "./json.ts";
 import { encodeExport } from "./protobuf.ts";
 import { reasonOf, takenOf } from "./responses.ts";
 
@@ -42,7 +43,7 @@ export class HttpCollector implements Collector {
   async send(signal: Signal, body: object): Promise<Answer> {
     const { protocol, isCompressed, timeoutMs } = this.#endpoint;
     const isJson = protocol === "http/json";
-    const plain = isJson ? Buffer.from(JSON.stringify(body)) : encodeExport(signal, body);
+    const plain = isJson ? Buffer.from(stringifyExport(signal, body)) : encodeExport(signal, body);
     const call = new AbortController();
     const timer = setTimeout(() => call.abort(silence(timeoutMs)), timeoutMs);
     this.#calls.add(call);

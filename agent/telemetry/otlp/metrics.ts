@@ -6,7 +6,7 @@ import { attribute, double, nanos, SCOPE } from "./values.ts";
 const CUMULATIVE = 2;
 /** The flag of a point that marks the end of its series. */
 const NO_RECORDED_VALUE = 1;
-/** Prometheus fills these labels from the resource. A scrape renames them in the same way. */
+/** Prometheus overwrites these labels from the resource, so they are also sent under the name that a scrape gives them. */
 const TARGET_LABELS: ReadonlySet<string> = new Set(["job", "instance"]);
 
 /** One series at one time. */
@@ -64,8 +64,10 @@ function dataPointOf({ family, series, startedMs, nowMs, isGone }: Point): objec
   const { type, bounds } = family;
   const { labels, values } = series;
   const point = {
-    attributes: Object.entries(labels).map(([key, value]) =>
-      attribute(TARGET_LABELS.has(key) ? `exported_${key}` : key, value),
+    attributes: Object.entries(labels).flatMap(([key, value]) =>
+      (TARGET_LABELS.has(key) ? [key, `exported_${key}`] : [key]).map((name) =>
+        attribute(name, value),
+      ),
     ),
     startTimeUnixNano: nanos(startedMs),
     timeUnixNano: nanos(nowMs),

@@ -45,6 +45,12 @@ export class ProtobufWriter {
     this.#at += this.#bytes.write(text, this.#at, encoding);
   }
 
+  bytes(bytes: Uint8Array): void {
+    this.#reserve(bytes.length);
+    this.#bytes.set(bytes, this.#at);
+    this.#at += bytes.length;
+  }
+
   /** Begins a field whose length precedes its content. `end` takes the result. */
   begin(tag: number): number {
     this.varint(tag);

@@ -4,6 +4,7 @@
  */
 import type { Signal } from "../../config/otlp-endpoint.ts";
 import { ProtobufWriter } from "./protobuf-writer.ts";
+import { SharedAttribute } from "./values.ts";
 
 type Kind = "string" | "hex" | "bool" | "uint32" | "int64" | "fixed64" | "double";
 /** The number of a field, and what is in it; lists hold several of it. */
@@ -135,7 +136,8 @@ function writeField(
 ): void {
   if (typeof kind === "object" || kind === "string" || kind === "hex") {
     const start = writer.begin(number * 8 + BYTES);
-    if (typeof kind === "object") writeMessage(writer, kind, content as object);
+    if (content instanceof SharedAttribute) writeShared(writer, content);
+    else if (typeof kind === "object") writeMessage(writer, kind, content as object);
     else writer.text(content as string, kind === "hex" ? "hex" : "utf8");
     writer.end(start);
   } else if (kind === "fixed64" || kind === "double") {
@@ -145,6 +147,16 @@ function writeField(
     writer.varint(number * 8 + VARINT);
     writer.varint(Number(content));
   }
+}
+
+function writeShared(writer: ProtobufWriter, shared: SharedAttribute): void {
+  if (shared.protobuf !== undefined) {
+    writer.bytes(shared.protobuf);
+    return;
+  }
+  const start = writer.written.length;
+  writeMessage(writer, attribute, shared);
+  shared.protobuf = Uint8Array.from(writer.written.subarray(start));
 }
 
 function writeFixed(writer: ProtobufWriter, kind: Kind | Message, content: unknown): void {

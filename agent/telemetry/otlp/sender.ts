@@ -18,10 +18,10 @@ const CLOSE_MS = 2_000;
 /** A full queue drops this share at once, because moving the remaining items is the expensive part. */
 const DROPPED_SHARE = 1 / 64;
 
-export interface SenderListener {
+export interface SenderListener<Item> {
   onAnswer(answer: Answer): void;
   onDelivered(count: number): void;
-  onLost(count: number, why: string): void;
+  onLost(items: readonly Item[], why: string): void;
 }
 
 export interface SenderOptions<Item> extends Batching {
@@ -31,7 +31,7 @@ export interface SenderOptions<Item> extends Batching {
   /** Concurrent calls while the collector is available. */
   readonly callsMax: number;
   readonly encode: (items: readonly Item[]) => object;
-  readonly listener: SenderListener;
+  readonly listener: SenderListener<Item>;
 }
 
 export class Sender<Item> {
@@ -56,7 +56,7 @@ export class Sender<Item> {
   add(item: Item): void {
     const { queueMax, batchMax, listener } = this.#options;
     if (this.#state === "closed") {
-      listener.onLost(1, "the agent stopped");
+      listener.onLost([item], "the agent stopped");
       return;
     }
     if (this.#queue.length >= queueMax) this.#dropOldest(Math.ceil(queueMax * DROPPED_SHARE));
@@ -87,8 +87,7 @@ export class Sender<Item> {
     this.#state = "closed";
     deadline.cancel();
     collector.close();
-    const { length } = this.#queue.splice(0);
-    if (length > 0) listener.onLost(length, "the agent stopped");
+    if (this.#queue.length > 0) listener.onLost(this.#queue.splice(0), "the agent stopped");
   }
 
   #sendWhatIsReady(): void {
@@ -127,7 +126,8 @@ export class Sender<Item> {
     const lost = Math.min(Math.ceil(rejected), batch.length);
     listener.onDelivered(batch.length - lost);
     const why = answer.why === "" ? "" : ` (${answer.why})`;
-    if (lost > 0) listener.onLost(lost, `the collector rejected them${why}`);
+    // A collector does not say which items of a batch it has rejected.
+    if (lost > 0) listener.onLost(batch.slice(0, lost), `the collector rejected them${why}`);
   }
 
   async #call(batch: readonly Item[]): Promise<Answer> {
@@ -166,8 +166,8 @@ export class Sender<Item> {
   #dropOldest(count: number): void {
     if (count <= 0) return;
     const { listener, queueMax } = this.#options;
-    this.#queue.splice(0, count);
+    const dropped = this.#queue.splice(0, count);
     const cause = this.#pauseMs > 0 ? "is unavailable" : "does not keep up";
-    listener.onLost(count, `the collector ${cause}, and the queue of ${queueMax} is full`);
+    listener.onLost(dropped, `the collector ${cause}, and the queue of ${queueMax} is full`);
   }
 }

@@ -3,13 +3,45 @@ import type { AttemptRecord, DecisionRecord } from "../../../core/record.ts";
 import type { Recorded } from "../../../core/records.ts";
 import type { TraceExport } from "../../config/otlp.ts";
 import { describeCall, type Ending, errorTypeOf } from "./conventions.ts";
-import type { Resources } from "./resources.ts";
-import { attribute, droppedOf, limited, nanos, SCOPE } from "./values.ts";
+import type { Resource, Resources } from "./resources.ts";
+import {
+  type Attribute,
+  attribute,
+  droppedOf,
+  limited,
+  nanos,
+  SCOPE,
+  sharedAttribute,
+} from "./values.ts";
 
 const INTERNAL = 1;
 const CLIENT = 3;
 const ERROR = 2;
 const TRACEPARENT_FLAGS_AT = 53;
+
+const instanceOf = sharedAttribute("grapevine.instance");
+const agentOf = sharedAttribute("grapevine.agent");
+const reasonOf = sharedAttribute("grapevine.reason");
+
+export interface Span {
+  readonly traceId: string;
+  readonly spanId: string;
+  readonly parentSpanId: string | undefined;
+  readonly name: string;
+  readonly kind: number;
+  readonly startTimeUnixNano: string;
+  readonly endTimeUnixNano: string;
+  readonly attributes: readonly Attribute[];
+  readonly droppedAttributesCount: number | undefined;
+  readonly status: object | undefined;
+}
+
+export interface Traces {
+  readonly resourceSpans: readonly {
+    readonly resource: Resource;
+    readonly scopeSpans: readonly { readonly scope: object; readonly spans: readonly Span[] }[];
+  }[];
+}
 
 /** What one span is made of: a request, or one of its attempts. */
 export interface SpanSource {
@@ -36,7 +68,7 @@ export function tracesOf(
   sources: readonly SpanSource[],
   resources: Resources,
   settings: TraceExport,
-): object {
+): Traces {
   const byCaller = Map.groupBy(sources, ({ from }) => from);
   return {
     resourceSpans: [...byCaller].map(([from, ofCaller]) => ({
@@ -46,7 +78,7 @@ export function tracesOf(
   };
 }
 
-function spanOf({ record, attempt }: SpanSource, settings: TraceExport): object {
+function spanOf({ record, attempt }: SpanSource, settings: TraceExport): Span {
   const { id, startedWallMs, durationMs, attempts } = record;
   const traceparent = record.traceparent ?? "";
   const parentId = attempt === undefined ? traceparent.slice(36, 52) : id;
@@ -56,11 +88,7 @@ function spanOf({ record, attempt }: SpanSource, settings: TraceExport): object 
   const sent = attempt ?? (attempts.length === 1 ? attempts[0] : undefined);
   if (sent !== undefined) {
     if (sent.number > 1) attributes.push(attribute("http.request.resend_count", sent.number - 1));
-    attributes.push(
-      attribute("grapevine.instance", sent.instance),
-      attribute("grapevine.agent", sent.agentName),
-      attribute("grapevine.reason", sent.reason),
-    );
+    attributes.push(instanceOf(sent.instance), agentOf(sent.agentName), reasonOf(sent.reason));
   }
   return {
     traceId: traceparent.slice(3, 35),

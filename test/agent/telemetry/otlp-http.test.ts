@@ -16,5 +16,7 @@ it("does not take a web page for a collector's confirmation", async () => {
     collector.close();
     server.close();
   });
-  expect(await collector.send("traces", {})).toMatchObject({ outcome: "refused" });
+  expect(await collector.send("traces", { resourceSpans: [] })).toMatchObject({
+    outcome: "refused",
+  });
 });

@@ -48,8 +48,8 @@ function setUp() {
       onDelivered: (count) => {
         counts.delivered += count;
       },
-      onLost: (count) => {
-        counts.lost += count;
+      onLost: (items) => {
+        counts.lost += items.length;
       },
     },
   });

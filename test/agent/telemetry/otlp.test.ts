@@ -185,9 +185,17 @@ describe("OTLP export", () => {
     for (const recorded of SIGHTINGS) exporter.onRecord(recorded);
     await exporter.close();
     expect(received).toHaveLength(1);
-    expect(registry.expose()).toContain("grapevine_spans_dropped_total 2\n");
+    expect(registry.expose()).toContain("grapevine_spans_lost_total 2\n");
     expect(registry.expose()).toContain("grapevine_spans_exported_total 3\n");
     expect(lines.join()).toContain("dropped 2 spans: the collector rejected them (too old)");
+  });
+
+  it("counts a request that is lost once, however many spans it has", async () => {
+    const { exporter, registry } = await setUp(ONLY_TRACES, () => 400);
+    for (const recorded of SIGHTINGS) exporter.onRecord(recorded);
+    await exporter.close();
+    expect(registry.expose()).toContain(`grapevine_spans_dropped_total ${SIGHTINGS.length}\n`);
+    expect(registry.expose()).toContain("grapevine_spans_lost_total 5\n");
   });
 
   const GRPC = { path: "/shop.Cart/Add", status: 200 };
@@ -275,7 +283,7 @@ describe("OTLP export", () => {
       expect(each).toContainEqual({ key: "team", value: { stringValue: "a,b" } });
   });
 
-  it("sends gauges without a unit or Prometheus's own labels, and ends their series", async () => {
+  it("sends gauges without a unit, with a copy of Prometheus's own labels, and ends their series", async () => {
     const { exporter, received, registry } = await setUp({ OTEL_TRACES_EXPORTER: "none" });
     const gauge = registry.gauge("level", "Level.", "instance");
     gauge.with("a").set(1);
@@ -287,7 +295,7 @@ describe("OTLP export", () => {
     );
     expect(first).not.toHaveProperty("unit");
     expect(first).toMatchObject({
-      gauge: { dataPoints: [{ attributes: [{ key: "exported_instance" }] }] },
+      gauge: { dataPoints: [{ attributes: [{ key: "instance" }, { key: "exported_instance" }] }] },
     });
     expect(last).toMatchObject({ name: "level", gauge: { dataPoints: [{ flags: 1 }] } });
   });
