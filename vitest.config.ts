@@ -7,14 +7,15 @@ import { defineConfig } from "vitest/config";
 // does not.
 const PACKAGED = ["test/integration/packaged-command.ts"];
 const SIMULATOR = [
-  "test/sim/gossip/{calibration,tier}.test.ts",
+  "test/bench/gossip/{calibration,tier}.test.ts",
   "test/sim/mutants/hunt.test.ts",
   "test/sim/regressions.test.ts",
-  "test/sim/swim/experiment.test.ts",
+  "test/bench/swim/experiment.test.ts",
 ];
 const REAL = "test/integration/sim-real.test.ts";
 /** Their files share modules, because loading these takes longer than most of the tests. */
-const QUICK = "test/{agent,cli,core,lab,observe,packaging,policies,telemetry,types}/**/*.test.ts";
+const QUICK =
+  "test/{agent,cli,core,lab,node,observe,packaging,policies,telemetry,types}/**/*.test.ts";
 const TIMED = "test/integration/{faults,floods,greedy-clients,rolling-restart,startup}.test.ts";
 
 export default defineConfig({

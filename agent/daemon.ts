@@ -7,8 +7,8 @@ import { flushCompileCache } from "node:module";
 import type { AgentConfig } from "./config/config.ts";
 import { Agent } from "./daemon/agent.ts";
 import { reload } from "./daemon/reload.ts";
-import { notifySystemd } from "./daemon/systemd.ts";
 import { tuneV8 } from "./daemon/v8-flags.ts";
+import { notifySystemd } from "./systemd.ts";
 import { Log } from "./telemetry/log.ts";
 
 /** Lets the response to `grapevine leave` be sent before the socket closes. */

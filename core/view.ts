@@ -12,6 +12,15 @@ import type {
   ServiceProtocol,
 } from "./types.ts";
 
+/** The part of a registered instance that the gate needs. */
+export interface LocalInstance {
+  readonly service: ServiceKey;
+  readonly id: string;
+  readonly protocol: ServiceProtocol;
+  /** Service ports that the instance serves. */
+  readonly ports: readonly number[];
+}
+
 export interface MemberView {
   readonly id: NodeId;
   /** From its certificate; "" until the certificate or its document is known. */

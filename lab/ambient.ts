@@ -6,7 +6,7 @@
  * process.
  */
 import { hash } from "node:crypto";
-import type { AsyncRuntime, Environment } from "../sim/gossip/async-runtime.ts";
+import type { AsyncRuntime, Environment } from "./async-runtime.ts";
 
 type Patched = Record<string, unknown>;
 /** The replacement that a simulated process sees, if it may use the global at all. */

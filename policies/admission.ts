@@ -4,8 +4,9 @@
  * concurrency-limit.ts finds out how many requests an instance can take; a ServicePolicy may also name
  * a number, and say which requests are refused first.
  */
-import type { Arrival, ArrivalPolicy, ServedAttempt } from "../core/arrival.ts";
+
 import { GrapevineError } from "../core/errors.ts";
+import type { Arrival, ArrivalPolicy, ServedAttempt } from "../core/inbound/arrival.ts";
 import type { AdmissionSettings } from "../core/router/service-settings.ts";
 import type { Millis, ServiceKey } from "../core/types.ts";
 import { ConcurrencyLimit, type LimitState } from "./concurrency-limit.ts";

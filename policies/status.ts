@@ -12,8 +12,8 @@ import { EXTERNAL_HOST_KIND } from "./documents/external-hosts.ts";
 import { GATEWAY_GROUP } from "./documents/kinds.ts";
 import type { PolicyIndex } from "./documents/policy-index.ts";
 import { slipsOf } from "./documents/slips.ts";
-import { isInjectedFault } from "./drills/injection.ts";
 import { externalHostStatus } from "./egress/status.ts";
+import { isInjectedFault } from "./faults/injection.ts";
 import { attach, isGatewayRef, parentOf } from "./gateways/attachment.ts";
 import { granted } from "./gateways/gateway-routing.ts";
 import {

@@ -2,8 +2,8 @@
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { POOL_DEFAULTS } from "../core/ends/instance-pool.ts";
 import { LOCAL_ERRORS, REQUEST_ERRORS } from "../core/errors.ts";
+import { POOL_DEFAULTS } from "../core/inbound/instance-pool.ts";
 import { LINK_DEFAULTS } from "../core/link/config.ts";
 import { MEMBERSHIP_PRESETS } from "../membership/detector/config.ts";
 import { ANTI_ENTROPY_DEFAULTS } from "../membership/directory/anti-entropy.ts";
@@ -21,7 +21,8 @@ const files = readRepository(ROOT);
 describe("the repository", () => {
   const checks: readonly (readonly [string, rules.Rule])[] = [
     ["imports only along the table of the architecture", rules.importTable],
-    ["assembles a node from pure parts", rules.assembleIsPure],
+    ["orders the folders of core and agent without circles", rules.subfolderOrder],
+    ["keeps the parts of an agent in its daemon", rules.partsStayInDaemon],
     ["keeps time, randomness and I/O out of the pure folders", rules.pureFolders],
     ["imports restricted packages only where allowed", rules.guests],
     ["has short functions", rules.shortFunctions],

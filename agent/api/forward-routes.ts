@@ -2,9 +2,9 @@
 import { parseServiceName, serviceKey } from "../../core/names.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { parseHostPort } from "../../transport/addresses.ts";
+import type { Forward } from "../listeners/service-listener.ts";
 import type { Fields } from "../registrations/fields.ts";
 import { notALabel } from "../registrations/schema.ts";
-import type { Forward } from "./node.ts";
 import { invalidBody } from "./problem.ts";
 import type { ApiCall, Reply, Route } from "./route.ts";
 import { readBodyFields, throwProblems } from "./route.ts";

@@ -1,8 +1,8 @@
 /** Maintenance: takes this host or an instance on it out of service, and back. */
 import { isLabel, parseServiceName, serviceKey } from "../../core/names.ts";
 import { MAINTENANCE_LENGTH_MAX } from "../../membership/directory/document-fields.ts";
+import type { OutOfService } from "../registrations/maintenance.ts";
 import { notALabel } from "../registrations/schema.ts";
-import type { OutOfService } from "./node.ts";
 import type { ApiCall, Reply, Route } from "./route.ts";
 import { readBodyFields, throwProblems } from "./route.ts";
 

@@ -8,10 +8,13 @@ import type { BreakerState } from "../../core/router/policy.ts";
 import type { Millis, NodeId, ServiceKey, WallMillis } from "../../core/types.ts";
 import type { InstanceView, MeshView } from "../../core/view.ts";
 import type { DataLoop } from "../../transport/loop/data-loop.ts";
+import type { WorkloadAccounts } from "../identity/workloads.ts";
+import type { Forward } from "../listeners/service-listener.ts";
 import type { CallerSearch } from "../observe/caller-search.ts";
 import type { MeshWatch } from "../observe/mesh-watch.ts";
 import type { RequestSearch } from "../observe/request-search.ts";
 import type { PolicyAdministration } from "../policies/administration.ts";
+import type { OutOfService } from "../registrations/maintenance.ts";
 import type { Registration } from "../registrations/registration.ts";
 import type { RegisteredInstance } from "../registrations/row.ts";
 import type { EventBus } from "../telemetry/events.ts";
@@ -62,53 +65,10 @@ export interface NodeStatus {
   readonly dataThreads: ThreadsStatus;
 }
 
-/** Something in maintenance: an instance on this agent, or the whole host if both are null. */
-export interface OutOfService {
-  readonly service: ServiceKey | null;
-  readonly instance: string | null;
-  /** "" if none was given. */
-  readonly reason: string;
-}
-
 export interface Activations {
   readonly service: ServiceKey;
   readonly instance: string;
   readonly activations: number;
-}
-
-/** What a program sends to the proxy to identify its workload. */
-export interface Credentials {
-  readonly user: string;
-  readonly password: string;
-}
-
-export interface WorkloadAccounts {
-  /** "NAMESPACE/NAME", sorted. */
-  list(): readonly string[];
-  /** Idempotent; rejects with `forbidden` if the agent may not represent the workload. */
-  add(workload: string): Promise<Credentials>;
-  /** Rejects with `not_found`. */
-  remove(workload: string): Promise<void>;
-}
-
-/** A local port that leads to a service, kept by the agent until removed. */
-export interface Forward {
-  readonly service: ServiceKey;
-  /** The service port to dial; if undefined, forwardPort chooses one. */
-  readonly port: number | undefined;
-  /** HOST:PORT where the agent listens, with the actual port. */
-  readonly listen: string;
-}
-
-/**
- * The service port that a forward dials: its own, else 80 if the service has it, else the service's
- * lowest. It is chosen per connection, so a forward may be created before its service exists.
- */
-export function forwardPort(forward: Pick<Forward, "service" | "port">, view: MeshView): number {
-  if (forward.port !== undefined) return forward.port;
-  const service = view.services.get(forward.service);
-  const ports = service?.instances.flatMap((instance) => instance.ports) ?? [];
-  return ports.length === 0 || ports.includes(80) ? 80 : Math.min(...ports);
 }
 
 export interface LocalNode {

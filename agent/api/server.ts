@@ -10,7 +10,7 @@ import type { Duplex } from "node:stream";
 import type { Logger } from "pino";
 import { GrapevineError } from "../../core/errors.ts";
 import { ACTORS_PATH } from "../actors/actor-socket.ts";
-import type { ActorSessions } from "../actors/sessions.ts";
+import type { ActorSessions } from "./actor-sessions.ts";
 import { readJson } from "./json-body.ts";
 import type { LocalNode } from "./node.ts";
 import { ApiError, problemDocument } from "./problem.ts";

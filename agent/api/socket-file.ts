@@ -4,6 +4,7 @@
  * not even briefly, and if two agents start at the same time, only one gets the path. The socket of
  * a running agent is kept; that of a dead one is replaced.
  */
+
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import type { Stats } from "node:fs";
@@ -15,10 +16,8 @@ import { basename, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { GrapevineError } from "../../core/errors.ts";
 import { makeFolder } from "../../transport/storage/make-folder.ts";
-import { refuseForeignFolder } from "../config/paths.ts";
+import { refuseForeignFolder, SOCKET_PATH_BYTES_MAX } from "../config/paths.ts";
 
-/** sockaddr_un.sun_path without the terminating zero byte: 108 on Linux, 104 on macOS. */
-export const SOCKET_PATH_BYTES_MAX = process.platform === "darwin" ? 103 : 107;
 const ANSWER_MS_MAX = 1_000;
 /** Another agent may create or remove the path between two steps. */
 const TRIES_MAX = 3;

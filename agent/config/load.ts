@@ -14,12 +14,16 @@ import {
   isLoopback,
   parseHostPort,
 } from "../../transport/addresses.ts";
-import { SOCKET_PATH_BYTES_MAX } from "../api/socket-file.ts";
 import { type AgentConfig, CLUSTER_DEFAULT, type ListenAddress } from "./config.ts";
 import { FILE_PATH } from "./formats.ts";
 import { type FlagValues, fromFlags, fromVariables, type Given } from "./given.ts";
 import { readOtlp } from "./otlp.ts";
-import { defaultDataDir, defaultSocketPath, type HostFacts } from "./paths.ts";
+import {
+  defaultDataDir,
+  defaultSocketPath,
+  type HostFacts,
+  SOCKET_PATH_BYTES_MAX,
+} from "./paths.ts";
 import { SETTINGS, type SettingKey, type SettingValue } from "./settings.ts";
 import { InvalidValue } from "./values.ts";
 import { type ConfigFile, readConfigFile } from "./yaml-file.ts";

@@ -7,6 +7,9 @@ import { homedir, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
 
+/** sockaddr_un.sun_path without the terminating zero byte: 108 on Linux, 104 on macOS. */
+export const SOCKET_PATH_BYTES_MAX = process.platform === "darwin" ? 103 : 107;
+
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** What the defaults depend on, besides variables. */

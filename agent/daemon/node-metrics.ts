@@ -1,6 +1,6 @@
 /** Metrics of the mesh and of the data path, which are computed at each scrape. */
-import type { LocalInstance } from "../../core/ends/gate.ts";
-import type { MeshNode } from "../assemble.ts";
+import type { LocalInstance } from "../../core/view.ts";
+import type { MeshNode } from "../../node/mesh-node.ts";
 import { createAdmissionMetrics } from "../telemetry/admission-metrics.ts";
 import { createLimitMetrics } from "../telemetry/limit-metrics.ts";
 import { createMeshMetrics, type MeshSources } from "../telemetry/mesh-metrics.ts";

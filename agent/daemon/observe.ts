@@ -1,15 +1,15 @@
 /** Distributes what a node reports to logs, events, decision records, metrics and the database. */
 
+import { Spares } from "../../core/collections/spares.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { LinkEvent } from "../../core/link/links.ts";
 import type { DecisionRecord, Draft } from "../../core/record.ts";
 import type { Recorded } from "../../core/records.ts";
 import { releaseRecord } from "../../core/router/draft-record.ts";
-import { Spares } from "../../core/spares.ts";
 import type { DirectoryReport } from "../../membership/directory/directory.ts";
+import type { NodeListener } from "../../node/contract.ts";
 import { NotableRequests } from "../../observe/notable.ts";
 import { afterTurn } from "../../transport/loop/turn-end.ts";
-import type { NodeListener } from "../node/contract.ts";
 import type { RegistrationEvent } from "../registrations/registrations.ts";
 import { observeAccess } from "../telemetry/access.ts";
 import { createAccessLog } from "../telemetry/access-log.ts";

@@ -2,6 +2,7 @@
  * Opens the two planes of an agent: the control plane on libp2p, and the links of the data plane.
  * Both use the same identity and the same certificate checks.
  */
+
 import type { Logger } from "pino";
 import { formatHostPort, parseHostPort, reachableHost } from "../../transport/addresses.ts";
 import type { ControlEvent, RunningControlTransport } from "../../transport/control/contract.ts";
@@ -12,10 +13,11 @@ import {
   type RunningLinkTransport,
 } from "../../transport/link/link-transport.ts";
 import type { AgentConfig } from "../config/config.ts";
+import type { Trust } from "../identity/trust.ts";
+import { listenAt } from "../listeners/listen.ts";
+import { logLinks } from "../telemetry/link-log.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { DataThreads } from "../threads/data-threads.ts";
-import { listenAt } from "./listen.ts";
-import type { Trust } from "./trust.ts";
 
 export interface Planes {
   readonly control: RunningControlTransport;
@@ -97,24 +99,5 @@ function logControl(logger: Logger, event: ControlEvent): void {
       return;
     default:
       logger.warn(event, event.detail);
-  }
-}
-
-export function logLinks(logger: Logger, event: LinkTransportEvent): void {
-  switch (event.kind) {
-    case "cipher_fallback":
-      logger.warn(`links use a slower cipher: ${event.detail}`);
-      return;
-    case "handshake_failed":
-      logger.warn({ remote: event.remote }, `refused ${event.remote}: ${event.detail}`);
-      return;
-    case "handshakes_failed":
-      logger.warn(event, `refused ${event.count} more connections`);
-      return;
-    case "certificate_refused": {
-      const { remote, peer, by, detail } = event;
-      const who = by === "us" ? `the certificate of ${remote}` : `our certificate by ${remote}`;
-      logger.warn({ remote, peer }, `refused ${who}: ${detail}`);
-    }
   }
 }

@@ -19,10 +19,10 @@ import { checkFolder } from "../../transport/storage/make-folder.ts";
 import type { NodeStatus } from "../api/node.ts";
 import { refuseIfServed } from "../api/socket-file.ts";
 import type { AgentConfig, ListenAddress } from "../config/config.ts";
+import { establishTrust, type Trust } from "../identity/trust.ts";
+import { listenAt } from "../listeners/listen.ts";
+import { socketUnitAddress, unsharable } from "../systemd.ts";
 import { explain } from "./join-attempts.ts";
-import { listenAt } from "./listen.ts";
-import { socketUnitAddress, unsharable } from "./systemd.ts";
-import { establishTrust, type Trust } from "./trust.ts";
 
 export interface Preflight {
   /** What would keep the agent from starting or joining, one line each. */

@@ -1,8 +1,8 @@
 /** Accepts lists of revoked certificates from operators, and enforces those that are in force in the mesh. */
 import { GrapevineError } from "../../core/errors.ts";
 import { readKeptCertificate } from "../../core/trust/certificate.ts";
+import type { Trust } from "../identity/trust.ts";
 import type { AgentParts, EarlyParts } from "./parts.ts";
-import type { Trust } from "./trust.ts";
 
 /** Resolves with false if the list is not newer than the one in force. Rejects with `forbidden` or `storage_failed`. */
 export async function revoke(parts: AgentParts, list: Uint8Array): Promise<boolean> {

@@ -8,7 +8,7 @@ import { type MeshTarget, parseMeshHost } from "../../core/names.ts";
 import type { ServiceProtocol } from "../../core/types.ts";
 import type { InstanceView, MeshView } from "../../core/view.ts";
 import { formatHostPort } from "../../transport/addresses.ts";
-import type { OpenServiceListener, ServiceListener } from "../daemon/service-listener.ts";
+import type { OpenServiceListener, ServiceListener } from "../listeners/service-listener.ts";
 import { ownPorts, type PortSurvey } from "./port-survey.ts";
 
 /** Bound on listeners; each uses a file descriptor. */

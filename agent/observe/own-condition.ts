@@ -1,11 +1,11 @@
 /** The condition of this agent, for other agents that ask and for its own dashboard. */
-import type { LocalInstance } from "../../core/ends/gate.ts";
+
 import type { Clock } from "../../core/seams.ts";
 import type { Millis } from "../../core/types.ts";
-import type { MeshView } from "../../core/view.ts";
+import type { LocalInstance, MeshView } from "../../core/view.ts";
+import type { MeshNode } from "../../node/mesh-node.ts";
 import type { BrokenInstance, Condition, Doubt } from "../../observe/report.ts";
 import { nameOfMember } from "../../observe/surroundings.ts";
-import type { MeshNode } from "../assemble.ts";
 import type { DescriptorUse } from "../telemetry/descriptors.ts";
 import type { DataState } from "../threads/data-state.ts";
 

@@ -7,7 +7,7 @@ import type { ServiceKey } from "../../core/types.ts";
 import type { ServiceDetail } from "../../observe/contract.ts";
 import { formatDuration, shortService } from "../../observe/format.ts";
 import { BREAKER_DEFAULTS } from "../../policies/breaker.ts";
-import type { ActiveFault } from "../../policies/drills/injection.ts";
+import type { ActiveFault } from "../../policies/faults/injection.ts";
 import { RETRY_DEFAULTS } from "../../policies/retry.ts";
 import type { CompiledRouting } from "../../policies/routes/routing.ts";
 import { describeAccess, describeLimit, describeRule } from "./policy-words.ts";

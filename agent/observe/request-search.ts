@@ -12,8 +12,8 @@ import {
 } from "../../observe/request-report.ts";
 import { nameOfMember } from "../../observe/surroundings.ts";
 import { detailOf, rowsOf, type Serving, type Sighting } from "../../observe/trace.ts";
+import type { ServedRequests } from "../telemetry/served-requests.ts";
 import { type Asker, ask, forEachPeer, peersOf } from "./ask.ts";
-import type { ServedRequests } from "./served-requests.ts";
 
 const ROWS_SHOWN_MAX = 200;
 /** About the number that all agents together return; each returns at least a few. */

@@ -1,6 +1,6 @@
 /** Adds each finished request to this agent's history, under the service that sent it. */
 
-import { memoize } from "../../core/memoize.ts";
+import { memoize } from "../../core/collections/memoize.ts";
 import type { Recorded } from "../../core/records.ts";
 import type { Clock, Timer } from "../../core/seams.ts";
 import type { Millis } from "../../core/types.ts";

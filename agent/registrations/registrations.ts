@@ -8,6 +8,7 @@ import { isLabel } from "../../core/names.ts";
 import type { Clock, Random } from "../../core/seams.ts";
 import type { InstanceHealth, ServiceKey } from "../../core/types.ts";
 import type { InstanceEntry } from "../../membership/directory/document.ts";
+import { Sequencer } from "../sequencer.ts";
 import { Capacity } from "./capacity.ts";
 import type { CheckStatus } from "./checks/check-state.ts";
 import { HealthChecks } from "./checks/health-checks.ts";

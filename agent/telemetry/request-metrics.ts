@@ -3,10 +3,11 @@
  * retries and bytes. External hosts and unknown services share one label value each, so that
  * clients cannot create arbitrary series.
  */
-import type { LocalInstance } from "../../core/ends/gate.ts";
+
 import { GRPC_EVIDENCE } from "../../core/grpc-codes.ts";
 import type { DecisionRecord } from "../../core/record.ts";
 import type { Recorded } from "../../core/records.ts";
+import type { LocalInstance } from "../../core/view.ts";
 import { createGrpcMetrics } from "./grpc-metrics.ts";
 import type { Counter, Histogram, MetricsRegistry } from "./metrics.ts";
 import { SERIES_PER_FAMILY_MAX } from "./metrics.ts";

@@ -1,9 +1,9 @@
 /** Connects the data threads with the other parts of an agent. */
 import { ONE_WAY } from "../../core/link/config.ts";
 import type { NodeId } from "../../core/types.ts";
-import type { Maintenance } from "../daemon/maintenance.ts";
-import type { NodeListener, ThreadSeams } from "../node/contract.ts";
-import type { LeavingData } from "../node/leaving.ts";
+import type { NodeListener, ThreadSeams } from "../../node/contract.ts";
+import type { LeavingData } from "../../node/leaving.ts";
+import type { Maintenance } from "../registrations/maintenance.ts";
 import type { Registrations } from "../registrations/registrations.ts";
 import type { DataThreads } from "./data-threads.ts";
 import type { InstanceData } from "./messages.ts";

@@ -1,12 +1,11 @@
 /** What the data paths of this agent are doing, in all of its threads. */
 import { setImmediate } from "node:timers/promises";
-import type { LocalInstance } from "../../core/ends/gate.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { RequestsSnapshot } from "../../core/router/requests.ts";
-import type { InstanceView } from "../../core/view.ts";
+import type { InstanceView, LocalInstance } from "../../core/view.ts";
+import type { MeshNode } from "../../node/mesh-node.ts";
 import type { AdmissionSnapshot } from "../../policies/admission.ts";
 import type { LimitCount } from "../../policies/limits/rate-limits.ts";
-import type { MeshNode } from "../assemble.ts";
 import type { DataThreads } from "./data-threads.ts";
 import { mergeAdmission, mergeLimits, mergeRequests, worstBreaker } from "./merged-state.ts";
 

@@ -4,12 +4,13 @@
  * mesh itself. While the main thread is busy, requests continue.
  */
 
-import type { LocalInstance } from "../../core/ends/gate.ts";
 import { ONE_WAY } from "../../core/link/config.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import { releaseRecord } from "../../core/router/draft-record.ts";
 import type { Clock, Timer } from "../../core/seams.ts";
 import type { Millis } from "../../core/types.ts";
+import type { LocalInstance } from "../../core/view.ts";
+import { DataNode } from "../../node/data-node.ts";
 import { PublishedPortions } from "../../policies/limits/thread-portions.ts";
 import { parseHostPort } from "../../transport/addresses.ts";
 import { systemRandom } from "../../transport/entropy.ts";
@@ -17,14 +18,13 @@ import { createHttpListener } from "../../transport/http/listener.ts";
 import type { RunningLinkTransport } from "../../transport/link/link-transport.ts";
 import { flushAtTurnEnd } from "../../transport/loop/turn-end.ts";
 import type { AgentConfig } from "../config/config.ts";
-import { DataPath } from "../daemon/data-path.ts";
+import { Workloads } from "../identity/workloads.ts";
+import { DataPath } from "../listeners/data-path.ts";
 import {
   type ServiceFront,
   type ServiceListener,
   serviceListeners,
-} from "../daemon/service-listener.ts";
-import { Workloads } from "../daemon/workloads.ts";
-import { DataNode } from "../node/data-node.ts";
+} from "../listeners/service-listener.ts";
 import { ForwardedCalls } from "./forwarded-calls.ts";
 import { LocalInstances } from "./local-instances.ts";
 import type {

@@ -1,6 +1,6 @@
 /** Calls of peers that arrive in a data thread, but concern the main thread: actors, and the mesh itself. */
 import type { CallDone } from "../../core/link/calls.ts";
-import { decodeError } from "../../core/link/failures.ts";
+import { decodeError } from "../../core/stream/wire-error.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { ToData, ToMain } from "./messages.ts";
 

@@ -1,6 +1,7 @@
 /** The instances of this host, as a data thread knows them. */
-import type { LocalInstance } from "../../core/ends/gate.ts";
+
 import type { ServiceKey } from "../../core/types.ts";
+import type { LocalInstance } from "../../core/view.ts";
 import type { LocalTarget } from "../registrations/registration.ts";
 import type { InstanceData } from "./messages.ts";
 

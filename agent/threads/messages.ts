@@ -2,19 +2,19 @@
  * What the main thread and the data threads of an agent tell each other. Messages are copied, and arrive in
  * order. Both sides always come from the same build.
  */
-import type { LocalInstance } from "../../core/ends/gate.ts";
+
 import type { LinkEvent } from "../../core/link/links.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { RequestsSnapshot } from "../../core/router/requests.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
-import type { InstanceView } from "../../core/view.ts";
+import type { InstanceView, LocalInstance } from "../../core/view.ts";
 import type { AdmissionSnapshot } from "../../policies/admission.ts";
 import type { LimitCount } from "../../policies/limits/rate-limits.ts";
 import type { ListenerEvent } from "../../transport/http/listener.ts";
 import type { LinkTransportEvent } from "../../transport/link/link-transport.ts";
 import type { DataLoop } from "../../transport/loop/data-loop.ts";
 import type { AgentConfig } from "../config/config.ts";
-import type { ServicePort } from "../daemon/service-listener.ts";
+import type { ServicePort } from "../listeners/service-listener.ts";
 import type { RegisteredPort } from "../registrations/registration.ts";
 import type { PackedRows } from "./packed-rows.ts";
 import type { PolicyChange } from "./policy-changes.ts";

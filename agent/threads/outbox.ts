@@ -13,7 +13,7 @@ import type { Clock } from "../../core/seams.ts";
 import type { TraceId } from "../../core/trace.ts";
 import type { Millis, NodeId, ServiceKey } from "../../core/types.ts";
 import type { AccessReport } from "../../policies/access/access-control.ts";
-import { type EndedVisit, TRACE_WORDS } from "../observe/served-requests.ts";
+import { type EndedVisit, TRACE_WORDS } from "../telemetry/served-requests.ts";
 import type { ToMain } from "./messages.ts";
 import { ROWS_MAX, RowPacker, unpackRows } from "./packed-rows.ts";
 

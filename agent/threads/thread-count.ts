@@ -1,6 +1,6 @@
 /** How many data threads an agent starts. */
 import { availableParallelism, totalmem } from "node:os";
-import { inheritedProxy, unsharable } from "../daemon/systemd.ts";
+import { inheritedProxy, unsharable } from "../systemd.ts";
 import { CAN_SHARE_PORTS } from "./reserved-port.ts";
 
 /** Up to this many, the main thread serves requests by default: applications need the other processors. */

@@ -2,18 +2,18 @@
  * Handles what data threads report, as if it had happened in the main thread: records, metrics, events and the
  * calls of peers.
  */
-import type { LocalInstance } from "../../core/ends/gate.ts";
-import { encodeError } from "../../core/link/failures.ts";
+
 import type { DecisionRecord } from "../../core/record.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
+import { encodeError } from "../../core/stream/wire-error.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
-import type { InstanceView } from "../../core/view.ts";
+import type { InstanceView, LocalInstance } from "../../core/view.ts";
+import type { NodeListener } from "../../node/contract.ts";
+import type { MeshNode } from "../../node/mesh-node.ts";
 import type { AccessReport } from "../../policies/access/access-control.ts";
-import type { MeshNode } from "../assemble.ts";
-import { logLinks } from "../daemon/planes.ts";
-import type { NodeListener } from "../node/contract.ts";
-import type { ServedRequests } from "../observe/served-requests.ts";
+import { logLinks } from "../telemetry/link-log.ts";
 import type { Log } from "../telemetry/log.ts";
+import type { ServedRequests } from "../telemetry/served-requests.ts";
 import { BreakerChanges } from "./breaker-changes.ts";
 import type { DataEvent, ToMain } from "./messages.ts";
 import { deliver, type Inbox, type ServedData } from "./outbox.ts";

@@ -2,7 +2,7 @@
 import { Revocations } from "../../core/trust/revocations.ts";
 import type { PeerCheck } from "../../transport/identity/peer-check.ts";
 import { KeyVerifier } from "../../transport/identity/signing.ts";
-import { certificateJudge, peerCheck } from "../daemon/trust.ts";
+import { certificateJudge, peerCheck } from "../identity/trust.ts";
 import type { TrustData } from "./messages.ts";
 
 export class ThreadTrust {

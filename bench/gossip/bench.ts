@@ -4,20 +4,21 @@
  * distributions of delays, and the cost of each. `--nodes` (64), `--only SCENARIO`, `--rounds`
  * seeds (2), `--seconds` of faults (50).
  */
-import { measureBroadcast } from "../../lab/measure-broadcast.ts";
+
+import type { BenchOptions, Outcome } from "../harness/bench.ts";
+import { Measurements } from "../harness/report.ts";
+import { measureBroadcast } from "./reference/measure-broadcast.ts";
 import {
   BROADCAST_SCENARIOS,
   type BroadcastScenario,
   broadcastPlan,
-} from "../../sim/gossip/scenarios.ts";
+} from "./reference/scenarios.ts";
 import {
   type BroadcastFigures,
   disagreement,
   ksDistance,
   TOLERANCES,
-} from "../../sim/gossip/statistics.ts";
-import type { BenchOptions, Outcome } from "../harness/bench.ts";
-import { Measurements } from "../harness/report.ts";
+} from "./reference/statistics.ts";
 
 const DEFAULT_NODES = 64;
 const DEFAULT_SEEDS = 2;

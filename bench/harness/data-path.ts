@@ -4,7 +4,7 @@
  */
 import type { DecisionRecord } from "../../core/record.ts";
 import type { SimSocket } from "../../sim/wire/socket.ts";
-import type { Mesh } from "../../test/core/ends/mesh.ts";
+import type { Mesh } from "../../test/core/proxy-mesh.ts";
 
 const CLIENTS = 64;
 const REQUEST = Buffer.from("GET /orders/7 HTTP/1.1\r\nHost: web.mesh\r\nAccept: */*\r\n\r\n");

@@ -12,7 +12,7 @@ import { Records } from "../../core/records.ts";
 import { BUCKET_MS, BUCKETS, History } from "../../observe/history.ts";
 import { NotableRequests } from "../../observe/notable.ts";
 import { decisionRecord } from "../../test/agent/telemetry/record.ts";
-import { Mesh } from "../../test/core/ends/mesh.ts";
+import { Mesh } from "../../test/core/proxy-mesh.ts";
 import { VirtualClock } from "../../test/virtual-clock.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { answerAll, DataPath, SERVICES } from "../harness/data-path.ts";

@@ -8,7 +8,7 @@ import { SERVICE_DEFAULTS } from "../../core/router/service-settings.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { AccessTable } from "../../policies/access/access-table.ts";
 import { Admission } from "../../policies/admission.ts";
-import { Mesh } from "../../test/core/ends/mesh.ts";
+import { Mesh } from "../../test/core/proxy-mesh.ts";
 import { accessPolicy } from "../../test/policies/access/fixture.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { answerAll, DataPath, SERVICES } from "../harness/data-path.ts";

@@ -9,7 +9,7 @@ import type { RouteTable, Routing } from "../../core/router/routing.ts";
 import type { ServiceKey, WallMillis } from "../../core/types.ts";
 import { CompiledRouting } from "../../policies/routes/routing.ts";
 import type { SimSocket } from "../../sim/wire/socket.ts";
-import { Mesh } from "../../test/core/ends/mesh.ts";
+import { Mesh } from "../../test/core/proxy-mesh.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { Measurements } from "../harness/report.ts";
 import { inTurn } from "../harness/rounds.ts";

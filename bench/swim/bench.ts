@@ -5,6 +5,8 @@
  * Only the duration of the run depends on the machine.
  */
 import { createKeyRing } from "../../lab/keys.ts";
+import type { BenchOptions, Outcome } from "../harness/bench.ts";
+import { Measurements, median } from "../harness/report.ts";
 import {
   ANOMALIES,
   runSubject,
@@ -13,9 +15,7 @@ import {
   type Subject,
   type SubjectResult,
   shapeOf,
-} from "../../sim/swim/experiment.ts";
-import type { BenchOptions, Outcome } from "../harness/bench.ts";
-import { Measurements, median } from "../harness/report.ts";
+} from "./reference/experiment.ts";
 import { tableOf, verdicts } from "./table.ts";
 
 const DEFAULT_SEEDS = 3;

@@ -1,4 +1,6 @@
 /** The results of the experiment as one table with a summary. */
+
+import { aligned } from "../harness/report.ts";
 import {
   ANOMALIES,
   PAPER,
@@ -8,8 +10,7 @@ import {
   type SubjectResult,
   type Summary,
   summarize,
-} from "../../sim/swim/experiment.ts";
-import { aligned } from "../harness/report.ts";
+} from "./reference/experiment.ts";
 
 export type ResultsOf = (subject: Subject, anomalies: number) => readonly SubjectResult[];
 

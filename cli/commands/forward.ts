@@ -1,7 +1,8 @@
 /** `grapevine forward`: forwards a local port to a service. */
-import type { Forward } from "../../agent/api/node.ts";
+
 import type { ServiceShape } from "../../agent/api/shapes.ts";
 import { readHostPort } from "../../agent/config/values.ts";
+import type { Forward } from "../../agent/listeners/service-listener.ts";
 import { closest } from "../../agent/registrations/closest.ts";
 import { serviceKey } from "../../core/names.ts";
 import { formatHostPort } from "../../transport/addresses.ts";

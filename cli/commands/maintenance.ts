@@ -1,7 +1,7 @@
 /**
  * `grapevine maintenance`: starts or ends the maintenance of this host or of an instance on it.
  */
-import type { OutOfService } from "../../agent/api/node.ts";
+import type { OutOfService } from "../../agent/registrations/maintenance.ts";
 import { type Call, type Command, usageError } from "../command.ts";
 import { INSTANCE_FLAG, onlyInstance } from "../only-instance.ts";
 import { print } from "../output.ts";

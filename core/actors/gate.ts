@@ -2,8 +2,9 @@
  * Where calls arrive at the actors that this agent hosts, from peers and from this host: policies
  * judge them here, as the gate lets them judge requests.
  */
-import type { Arrivals, ServedAttempt } from "../arrival.ts";
+
 import { GrapevineError } from "../errors.ts";
+import type { Arrivals, ServedAttempt } from "../inbound/arrival.ts";
 import type { Clock } from "../seams.ts";
 import type { Millis, NodeId, ServiceKey } from "../types.ts";
 import type { ActorCall, CallTracker } from "./call.ts";

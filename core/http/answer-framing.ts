@@ -1,6 +1,6 @@
 /** The framing of the response whose head was parsed last, and the lifetime of its connection. */
 import { readInternedText } from "../bytes/arena.ts";
-import { memoize } from "../memoize.ts";
+import { memoize } from "../collections/memoize.ts";
 import { BODY_CHUNKED, BODY_NONE, BODY_SIZED, BODY_TUNNEL, BODY_UNTIL_CLOSE } from "./body.ts";
 import { head } from "./head.ts";
 import { SWITCHING_PROTOCOLS } from "./message.ts";

@@ -2,7 +2,7 @@
  * The host and port that a request is for. A proxy must know them for certain, so anything unusual
  * (user names, empty hosts, ports that are not numbers) is refused instead of guessed.
  */
-import { memoize } from "../memoize.ts";
+import { memoize } from "../collections/memoize.ts";
 import { isRegName, parseDecimal } from "./syntax.ts";
 
 export interface Authority {

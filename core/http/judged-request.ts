@@ -1,6 +1,8 @@
 /** The request whose head was parsed last, in the form that the router and its records use. */
+
 import { readInternedText, readText } from "../bytes/arena.ts";
 import type { Draft } from "../record.ts";
+import type { Authority } from "./authority.ts";
 import { parseAuthority } from "./authority.ts";
 import { readFields, section } from "./field-lines.ts";
 import {
@@ -13,9 +15,15 @@ import {
   METHOD_POST,
   METHOD_PUT,
 } from "./head.ts";
+import type { RawHeaders } from "./message.ts";
 import { blankHead, type RequestHead } from "./message.ts";
 import { type HttpFault, NO_FIELDS } from "./syntax.ts";
-import type { Dialled } from "./web-page.ts";
+
+/** The requested host, and the fields that identify the origin of a request. */
+export interface Dialled {
+  readonly place: Authority | undefined;
+  readonly fields: RawHeaders;
+}
 
 export interface JudgedRequest extends Dialled {
   /** Without header fields, which only the neutral head contains. */

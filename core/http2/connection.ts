@@ -3,7 +3,7 @@
  * streams. Handlers interpret the streams.
  */
 import { memory, SCRATCH } from "../bytes/arena.ts";
-import { IdTable } from "../id-table.ts";
+import { IdTable } from "../collections/id-table.ts";
 import { HEAD_BYTES_MAX } from "../limits.ts";
 import type { Conn } from "../sockets.ts";
 import type { Millis } from "../types.ts";

@@ -1,6 +1,6 @@
 /** The fields that a peer's header blocks refer to by index (RFC 7541 §2.3). Each is validated once. */
 import { type Literal, literal } from "../bytes/arena.ts";
-import { memoize } from "../memoize.ts";
+import { memoize } from "../collections/memoize.ts";
 
 /** Size of the dynamic table that peers may use: the protocol's default. */
 export const TABLE_BYTES_MAX = 4_096;

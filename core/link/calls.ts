@@ -3,8 +3,9 @@
  * for a reply from this node. Deadlines are checked by one timer per table instead of one per call:
  * most replies arrive long before their deadlines, so most checks find nothing.
  */
+
+import { IdTable } from "../collections/id-table.ts";
 import { GrapevineError } from "../errors.ts";
-import { IdTable } from "../id-table.ts";
 import type { Clock, Timer } from "../seams.ts";
 import type { Millis, NodeId } from "../types.ts";
 import type { HeldBytes } from "./held-bytes.ts";

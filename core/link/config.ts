@@ -19,8 +19,6 @@ export const FRAME_BYTES_MAX = 272 * 1024;
 export const BATCH_BYTES_MAX = FRAME_BYTES_MAX + BATCH_BYTES;
 /** Maximum payload of a call or its reply; anything longer belongs in a stream. */
 export const CALL_BYTES_MAX = 256 * 1024;
-/** Maximum length of the reason for a reset, refusal or close; longer ones are truncated. */
-export const REASON_BYTES_MAX = 1024;
 
 /**
  * If either end sets this bit, only the side that dialled opens streams and calls. Agents with several

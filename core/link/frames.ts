@@ -7,7 +7,7 @@
  * Bit 0x80 of the type marks frames that older readers may skip; any other unknown type closes the
  * link. Bodies may be extended at the end: readers ignore what follows the fields they know.
  */
-import { encodeReason } from "./failures.ts";
+import { encodeReason } from "../stream/wire-error.ts";
 
 export const FRAME_HEADER_BYTES = 8;
 export const OPTIONAL_FRAME = 0x80;

@@ -6,6 +6,7 @@
 import { assert } from "../assert.ts";
 import { type Executed, GrapevineError } from "../errors.ts";
 import type { Clock, CloseReason, LinkChannel } from "../seams.ts";
+import { encodeError } from "../stream/wire-error.ts";
 import type { Millis, NodeId } from "../types.ts";
 import { type CallDone, CallTable, ServedCalls } from "./calls.ts";
 import {
@@ -14,7 +15,7 @@ import {
   ONE_WAY,
   OPENING_EXTENSION_VERSION,
 } from "./config.ts";
-import { encodeError, linkLost } from "./failures.ts";
+import { linkLost } from "./failures.ts";
 import {
   type Agreed,
   agreedBy,

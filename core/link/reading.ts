@@ -3,8 +3,8 @@
  * result is undefined (accepted or ignored) or the protocol rule that it violates.
  */
 import type { GrapevineError } from "../errors.ts";
-import { FRAME_BYTES_MAX, type LinkConfig, REASON_BYTES_MAX } from "./config.ts";
-import { decodeError } from "./failures.ts";
+import { decodeError, REASON_BYTES_MAX } from "../stream/wire-error.ts";
+import { FRAME_BYTES_MAX, type LinkConfig } from "./config.ts";
 import {
   decodeHello,
   FRAME,

@@ -3,9 +3,9 @@
  * null or empty. Released records are reused.
  */
 
+import { Spares } from "../collections/spares.ts";
 import { RECORDED_TEXT_CHARS_MAX } from "../limits.ts";
 import type { AttemptRecord, DecisionRecord, Draft } from "../record.ts";
-import { Spares } from "../spares.ts";
 import type { WallMillis } from "../types.ts";
 import type { CandidateChoice } from "./candidates.ts";
 import type { FrontRequest } from "./front.ts";

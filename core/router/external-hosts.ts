@@ -3,8 +3,9 @@
  * one instance, which every agent connects to directly. Records, limits and breakers work as for
  * any service.
  */
-import type { LocalInstance } from "../ends/gate.ts";
+
 import type { ServiceKey } from "../types.ts";
+import type { LocalInstance } from "../view.ts";
 
 export interface ExternalHost extends LocalInstance {
   readonly host: string;

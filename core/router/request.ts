@@ -20,7 +20,6 @@ import {
   grpcStatusOfHttp,
 } from "../http2/grpc.ts";
 import { RESPONSE_HEAD_IDLE_MS, RESPONSE_HEAD_SLACK_MS } from "../limits.ts";
-import { decodeError } from "../link/failures.ts";
 import type { CarrierWaiter } from "../link/peer-record.ts";
 import type { DecisionRecord, Draft } from "../record.ts";
 import type { Timer } from "../seams.ts";
@@ -36,6 +35,7 @@ import {
 } from "../stream/frames.ts";
 import { blankOpening, type Opening, openingName } from "../stream/opening.ts";
 import type { Stream, StreamEnd } from "../stream/stream.ts";
+import { decodeError } from "../stream/wire-error.ts";
 import { halfOfId } from "../trace.ts";
 import type { Millis, NodeId } from "../types.ts";
 import { registeredPort } from "../view.ts";

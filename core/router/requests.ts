@@ -4,13 +4,13 @@
  * candidates.ts; the rules for retries are in policies/.
  */
 
+import { Spares } from "../collections/spares.ts";
 import { GrapevineError } from "../errors.ts";
 import type { BodyReader } from "../http/body.ts";
 import { REQUESTS_IN_FLIGHT_MAX } from "../limits.ts";
 import type { CarrierWaiter } from "../link/peer-record.ts";
 import type { DecisionRecord } from "../record.ts";
 import type { Random, Timer } from "../seams.ts";
-import { Spares } from "../spares.ts";
 import type { Carrier } from "../stream/carrier.ts";
 import { createRequestId, type Propagation } from "../trace.ts";
 import type { Millis, NodeId, ServiceKey } from "../types.ts";

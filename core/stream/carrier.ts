@@ -6,8 +6,8 @@
  */
 import { buffer, PAGE_BYTES, READ, words } from "../bytes/arena.ts";
 import { givePage, type PageHolder, takePage } from "../bytes/pages.ts";
+import { IdTable } from "../collections/id-table.ts";
 import { GrapevineError } from "../errors.ts";
-import { IdTable } from "../id-table.ts";
 import { HEAD_BYTES_MAX, RETRYABLE_BODY_BYTES_MAX } from "../limits.ts";
 import type { NodeId } from "../types.ts";
 import {

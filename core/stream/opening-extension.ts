@@ -4,10 +4,18 @@
  *
  *     parent | parent for access only | selecting service | pin | path before a route rewrote it
  */
-import type { Addressed } from "../arrival.ts";
-import { internalize } from "../internalize.ts";
-import { memoize } from "../memoize.ts";
+import { internalize } from "../collections/internalize.ts";
+import { memoize } from "../collections/memoize.ts";
 import type { ServiceKey } from "../types.ts";
+
+/** A service through which the caller reached an instance of another one, by a route or a selector. */
+export interface Addressed {
+  readonly service: ServiceKey;
+  /** Its limits count the request elsewhere: as the original of a mirror's copy, or at its own instance. */
+  readonly isAccessOnly: boolean;
+  /** The path that the caller sent; "" unless a route has rewritten it. */
+  readonly path: string;
+}
 
 export interface OpeningExtension {
   /** The services through which the caller reached the instance, besides the instance's own. */

@@ -13,8 +13,8 @@
  */
 
 import { literal, readInternedText, words, writeLiteral, writeText } from "../bytes/arena.ts";
-import { internalize } from "../internalize.ts";
-import { memoize } from "../memoize.ts";
+import { internalize } from "../collections/internalize.ts";
+import { memoize } from "../collections/memoize.ts";
 import type { ServiceKey } from "../types.ts";
 import { NO_EXTENSION, type OpeningExtension, parseExtension } from "./opening-extension.ts";
 

@@ -7,10 +7,10 @@ import type { Kept } from "../bytes/kept.ts";
 import type { GrapevineError } from "../errors.ts";
 import type { BodyReader } from "../http/body.ts";
 import { REFUSED } from "../http/head.ts";
-import { encodeError } from "../link/failures.ts";
 import type { Carrier } from "./carrier.ts";
 import { CREDIT, DATA, FLAG_END, FLAG_TRAILERS, KIND_MASK, OPEN, RESET } from "./frames.ts";
 import type { Pacer } from "./pacer.ts";
+import { encodeError } from "./wire-error.ts";
 
 export interface StreamEnd {
   /** A frame from the peer. The payload is only valid during the call. */

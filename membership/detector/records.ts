@@ -10,7 +10,7 @@
  *   accusation    [2, subject, epoch, incarnation, verdict, accuser, basis, …]
  */
 import { decode, encode } from "../../core/codec.ts";
-import { internalize } from "../../core/internalize.ts";
+import { internalize } from "../../core/collections/internalize.ts";
 import type { Signer, Verifier } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
 

@@ -8,8 +8,9 @@
  * readers never mix shards of different versions. The document states for each instance whether it
  * fails its health checks; newer vitals override this.
  */
+
+import { internalize } from "../../core/collections/internalize.ts";
 import { hash32 } from "../../core/hash.ts";
-import { internalize } from "../../core/internalize.ts";
 import { DOCUMENT_BYTES_MAX } from "../../core/limits.ts";
 import type { Signer, Verifier } from "../../core/seams.ts";
 import { readCertificate } from "../../core/trust/certificate.ts";

@@ -1,6 +1,7 @@
 /** Enforces AccessPolicy objects at this agent's instances and actors, before any other policy. */
-import type { Arrival, ArrivalPolicy } from "../../core/arrival.ts";
+
 import { GrapevineError } from "../../core/errors.ts";
+import type { Arrival, ArrivalPolicy } from "../../core/inbound/arrival.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import { shortCaller } from "../../core/trust/callers.ts";
 import type { ServiceKey } from "../../core/types.ts";

@@ -1,6 +1,6 @@
 /** The rules of AccessPolicy objects, and whether they match a request. */
 
-import type { ArrivedHead } from "../../core/arrival.ts";
+import type { ArrivedHead } from "../../core/inbound/arrival.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { compileWildcard, matchesWildcard } from "../../core/wildcard.ts";

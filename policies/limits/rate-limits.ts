@@ -4,13 +4,15 @@
  * individual callers: each agent enforces a share equal to its share of the service's traffic, plus
  * 10%.
  */
-import type { Addressed, Arrival, ArrivalPolicy } from "../../core/arrival.ts";
+
 import { GrapevineError } from "../../core/errors.ts";
+import type { Arrival, ArrivalPolicy } from "../../core/inbound/arrival.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import { KeyedBuckets } from "../../core/rate/keyed-buckets.ts";
 import type { SharedNumbers } from "../../core/rate/shared-numbers.ts";
 import { type Bucket, type Rate, TokenBucket } from "../../core/rate/token-bucket.ts";
 import type { Clock } from "../../core/seams.ts";
+import type { Addressed } from "../../core/stream/opening-extension.ts";
 import { Pacer } from "../../core/stream/pacer.ts";
 import type { Millis, ServiceKey } from "../../core/types.ts";
 import { durationMs } from "../documents/duration.ts";

@@ -7,7 +7,7 @@ import type { ServiceView } from "../../core/view.ts";
 import { isAccessPolicy } from "../access/access-table.ts";
 import type { Condition } from "../documents/condition.ts";
 import { targetsOf } from "../documents/targets.ts";
-import { isInjectedFault } from "../drills/injection.ts";
+import { isInjectedFault } from "../faults/injection.ts";
 import { isRateLimit } from "../limits/rate-limits.ts";
 import { isRoute, Route } from "../routes/route.ts";
 import { backendsOf, declareServices, isService } from "./declarations.ts";

@@ -2,9 +2,10 @@
  * The application behind an instance: it reads a request completely and responds after a while. If
  * the plan says so, it fails, is slow, or never responds.
  */
-import type { Exchange, ExchangeObserver } from "../../core/ends/exchange.ts";
-import type { AttemptContext } from "../../core/ends/memory-instance.ts";
+
 import type { RawHeaders, RequestHead } from "../../core/http/message.ts";
+import type { Exchange, ExchangeObserver } from "../../core/memory/exchange.ts";
+import type { AttemptContext } from "../../core/memory/memory-instance.ts";
 import type { Clock, Timer } from "../../core/seams.ts";
 import type { Millis } from "../../core/types.ts";
 import {

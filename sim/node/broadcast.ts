@@ -1,7 +1,7 @@
 /**
  * The epidemic broadcast as seen by the nodes of a run. There are two implementations: the model in
  * gossip.ts, which is cheap enough for ten thousand nodes, and in the second tier the real
- * GossipSub class (sim/gossip/), against which the model is calibrated. Both use the nodes' own
+ * GossipSub class (bench/gossip/reference/), against which the model is calibrated. Both use the nodes' own
  * connections.
  */
 import type { Clock } from "../../core/seams.ts";

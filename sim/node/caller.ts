@@ -3,9 +3,9 @@
  * to the trace how the request ended and whether the response was the right one.
  */
 
-import type { ExchangeObserver } from "../../core/ends/exchange.ts";
-import { openExchange } from "../../core/ends/memory-client.ts";
 import type { RequestHead } from "../../core/http/message.ts";
+import type { ExchangeObserver } from "../../core/memory/exchange.ts";
+import { openExchange } from "../../core/memory/memory-client.ts";
 import { serviceKey } from "../../core/names.ts";
 import {
   type Content,

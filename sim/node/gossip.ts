@@ -1,5 +1,5 @@
 /**
- * A model of the epidemic broadcast (GossipSub), calibrated against the real class (sim/gossip/). A
+ * A model of the epidemic broadcast (GossipSub), calibrated against the real class (bench/gossip/reference/). A
  * message is sent to the mesh immediately; each node validates it and, if it accepts, forwards it
  * to its own mesh. Nodes that still lack it learn of it from the heartbeat of a neighbour outside
  * the mesh (IHAVE) and request it. Messages use the nodes' connections and are subject to their

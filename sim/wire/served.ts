@@ -1,6 +1,7 @@
 /** One request at a simulated instance, on whichever connection it arrives. */
-import type { LocalInstance } from "../../core/ends/gate.ts";
+
 import type { RawHeaders } from "../../core/http/message.ts";
+import type { LocalInstance } from "../../core/view.ts";
 import { type Application, type Serving, serve } from "../node/application.ts";
 import { payloadOf } from "../workload/payload.ts";
 import type { Applications } from "./applications.ts";

@@ -1,6 +1,7 @@
 /** How simulated instances treat their connections. A tunnel carries one request in HTTP/1.1. */
-import type { LocalInstance } from "../../core/ends/gate.ts";
+
 import { CODE } from "../../core/http2/frames.ts";
+import type { LocalInstance } from "../../core/view.ts";
 import { Http1Parser, http1Writer } from "./http1.ts";
 import { Http2Session, type Http2Stream } from "./http2.ts";
 import { guarded, ProtocolError, type Sink, UNTIL_CLOSE } from "./message.ts";

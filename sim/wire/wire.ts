@@ -3,21 +3,23 @@
  * simulated callers and instances on the other. It does for the ends what the daemon's listeners
  * (transport/http/listener.ts) and its dialer do.
  */
+
+import type { Entrance } from "../../core/inbound/gate.ts";
+import { POOL_DEFAULTS } from "../../core/inbound/instance-pool.ts";
+import { Serving } from "../../core/inbound/serving.ts";
+import { serviceKey } from "../../core/names.ts";
 import {
   type ClientContext,
   CONNECTION_LIMITS,
   type ListenedConnection,
-} from "../../core/ends/client-context.ts";
-import type { Entrance, LocalInstance } from "../../core/ends/gate.ts";
-import { HttpClient } from "../../core/ends/http-client.ts";
-import { POOL_DEFAULTS } from "../../core/ends/instance-pool.ts";
-import { Serving } from "../../core/ends/serving.ts";
-import { TcpClient } from "../../core/ends/tcp-client.ts";
-import type { ListenerMode } from "../../core/http/destination.ts";
-import { serviceKey } from "../../core/names.ts";
+} from "../../core/outbound/client-context.ts";
+import type { ListenerMode } from "../../core/outbound/destination.ts";
+import { HttpClient } from "../../core/outbound/http-client.ts";
+import { TcpClient } from "../../core/outbound/tcp-client.ts";
 import type { Random } from "../../core/seams.ts";
 import type { ConnHandler } from "../../core/sockets.ts";
 import type { AcceptStream } from "../../core/stream/carrier.ts";
+import type { LocalInstance } from "../../core/view.ts";
 import { Lane } from "../engine/lane.ts";
 import { LocalClock } from "../engine/local-clock.ts";
 import type { SimAgent } from "../node/agent.ts";

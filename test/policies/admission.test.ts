@@ -1,7 +1,7 @@
 /** Limits configured by a ServicePolicy. For automatic limits, see load/overload.test.ts. */
 import { expect, it } from "vitest";
-import type { Arrival, ServedAttempt } from "../../core/arrival.ts";
 import { GrapevineError } from "../../core/errors.ts";
+import type { Arrival, ServedAttempt } from "../../core/inbound/arrival.ts";
 import type { AdmissionSettings } from "../../core/router/service-settings.ts";
 import type { Millis, NodeId, ServiceKey } from "../../core/types.ts";
 import { Admission } from "../../policies/admission.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import type { ExchangeObserver } from "../../core/ends/exchange.ts";
-import type { AttemptContext } from "../../core/ends/memory-instance.ts";
 import type { RequestHead } from "../../core/http/message.ts";
+import type { ExchangeObserver } from "../../core/memory/exchange.ts";
+import type { AttemptContext } from "../../core/memory/memory-instance.ts";
 import type { Clock } from "../../core/seams.ts";
 import { type Application, type ApplicationMode, serve } from "../../sim/node/application.ts";
 import { type Payload, pathOf, requestContent } from "../../sim/workload/payload.ts";

@@ -1,7 +1,6 @@
 /** Each house rule is fed something that breaks it: a rule that cannot fail protects nothing. */
 import { describe, expect, it } from "vitest";
 import {
-  assembleIsPure,
   deadExports,
   deadFiles,
   errorsAreDocumented,
@@ -12,11 +11,13 @@ import {
   linksExist,
   longFiles,
   names,
+  partsStayInDaemon,
   plainLiterals,
   pureFilesAreTested,
   pureFolders,
   type Rule,
   shortFunctions,
+  subfolderOrder,
 } from "./rules.ts";
 import { parseSource } from "./source.ts";
 
@@ -47,7 +48,7 @@ describe("the import table", () => {
   });
 
   it.each([
-    ["sim/a.ts", "agent/assemble.ts"],
+    ["sim/a.ts", "node/mesh-node.ts"],
     ["agent/a.ts", "policies/b.ts"],
     ["membership/deep/a.ts", "core/b.ts"],
   ])("lets %s import %s", (from, to) => {
@@ -56,24 +57,25 @@ describe("the import table", () => {
   });
 });
 
-describe("the assembly", () => {
-  it("may not reach I/O through anything", () => {
-    const found = check(assembleIsPure, {
-      "agent/assemble.ts": 'import { a } from "../core/a.ts"; import type { T } from "node:net";',
-      "core/a.ts": 'import { b } from "../core/b.ts";',
-      "core/b.ts": 'import { readFileSync } from "node:fs";',
-    });
-    expect(found).toEqual([
-      "agent/assemble.ts -> core/a.ts -> core/b.ts imports node:fs; it must run in the simulator as well",
-    ]);
+describe("the order of subfolders", () => {
+  it.each([
+    ["core/router/a.ts", "../inbound/b.ts", "inbound does not come before router"],
+    ["core/inbound/a.ts", "../outbound/b.ts", "outbound does not come before inbound"],
+    ["agent/config/a.ts", "../api/b.ts", "api does not come before config"],
+    ["agent/new/a.ts", "../api/b.ts", "give new a place in the order of agent"],
+  ])("keeps %s from %s, even for a type", (from, to, why) => {
+    expect(check(subfolderOrder, { [from]: `import type { T } from "${to}";` })[0]).toContain(why);
   });
 
-  it("may not reach another folder", () => {
-    const found = check(assembleIsPure, {
-      "agent/assemble.ts": 'import { a } from "./config/load.ts";',
-      "agent/config/load.ts": "",
-    });
-    expect(found[0]).toContain("agent/assemble.ts -> agent/config/load.ts: reaches beyond");
+  it("allows earlier folders, the own one, and files at the top", () => {
+    const source = 'import "../link/b.ts"; import "./c.ts"; import "../view.ts";';
+    expect(check(subfolderOrder, { "core/router/a.ts": source })).toEqual([]);
+  });
+
+  it("keeps the parts of an agent in its daemon", () => {
+    const source = 'import type { AgentParts } from "../daemon/parts.ts";';
+    expect(check(partsStayInDaemon, { "agent/embedded/a.ts": source })).toHaveLength(1);
+    expect(check(partsStayInDaemon, { "agent/daemon/a.ts": source })).toEqual([]);
   });
 });
 
@@ -120,11 +122,10 @@ describe("pure folders", () => {
     expect(check(pureFolders, { "core/a.ts": text })).toEqual([]);
   });
 
-  it("know msgpackr in the codec and gossipsub in its model", () => {
+  it("know msgpackr in the codec", () => {
     const codec = { "core/codec.ts": 'import { Packr } from "msgpackr";' };
-    const model = { "sim/gossip/a.ts": 'import { x } from "@libp2p/gossipsub";' };
-    expect(check(pureFolders, { ...codec, ...model })).toEqual([]);
-    expect(check(guests, { ...codec, ...model })).toEqual([]);
+    expect(check(pureFolders, codec)).toEqual([]);
+    expect(check(guests, codec)).toEqual([]);
   });
 });
 

@@ -15,7 +15,7 @@ function folderOf(path: string): string {
   return path.slice(0, path.indexOf("/"));
 }
 
-const PURE = ["core", "membership", "policies", "observe"];
+const PURE = ["core", "membership", "policies", "observe", "node"];
 
 /** Who may import whom; what is not listed may import everything. */
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
@@ -23,14 +23,15 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   membership: ["core", "membership"],
   policies: ["core", "policies"],
   observe: ["core", "observe"],
+  node: ["core", "membership", "policies", "node"],
   transport: ["core", "transport"],
   dashboard: ["observe/contract.ts", "observe/format.ts", "dashboard"],
   agent: [
-    ...["core", "membership", "policies", "observe", "transport", "agent", "package.json"],
-    "dashboard/page-files.ts",
+    ...["core", "membership", "policies", "observe", "node", "transport", "agent"],
+    ...["package.json", "dashboard/page-files.ts"],
   ],
-  sim: ["core", "membership", "policies", "agent/assemble.ts", "sim"],
-  lab: ["core", "membership", "policies", "transport", "agent", "sim", "lab"],
+  sim: ["core", "membership", "policies", "node", "sim"],
+  lab: ["core", "membership", "policies", "node", "transport", "agent", "sim", "lab"],
   cli: ["core", "membership", "policies", "observe", "transport", "agent", "sim", "lab", "cli"],
 };
 
@@ -51,35 +52,47 @@ export const importTable: Rule = (files) => {
   return problems;
 };
 
-const ASSEMBLE = "agent/assemble.ts";
-/** Its parts. */
-const NODE = "agent/node/";
-
-/** What production and the simulator share reaches no I/O, however indirectly. */
-export const assembleIsPure: Rule = (files) => {
-  const byPath = new Map(files.map((file) => [file.path, file]));
-  const cameFrom = new Map<string, string>();
-  const waiting = [ASSEMBLE];
-  const problems: string[] = [];
-  for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
-    for (const { target, specifier, typeOnly } of byPath.get(path)?.imports ?? []) {
-      if (target === undefined && !typeOnly && !isPackageAllowed(path, specifier)) {
-        problems.push(`${way(path, cameFrom)} imports ${specifier}`);
-      }
-      if (target === undefined || typeOnly || cameFrom.has(target)) continue;
-      cameFrom.set(target, path);
-      if (PURE.includes(folderOf(target)) || target.startsWith(NODE)) waiting.push(target);
-      else problems.push(`${way(target, cameFrom)}: reaches beyond ${PURE.join(", ")}`);
-    }
-  }
-  return problems.map((problem) => `${problem}; it must run in the simulator as well`);
+/** A subfolder may import only those of earlier groups. */
+const SUBFOLDER_ORDER: Readonly<Record<string, string>> = {
+  core:
+    "bytes collections dns rate ring tls trust < http < http2 stream < link < router < " +
+    "inbound outbound < actors memory",
+  agent:
+    "actors registrations < config < client policies telemetry < identity < listeners < " +
+    "names threads < observe < api < daemon < embedded",
 };
 
-function way(path: string, cameFrom: ReadonlyMap<string, string>): string {
-  const steps = [path];
-  for (let at = cameFrom.get(path); at !== undefined; at = cameFrom.get(at)) steps.unshift(at);
-  return steps.join(" -> ");
+/** Undefined for a file at the top of its folder. */
+function subfolderOf(path: string): string | undefined {
+  const [, subfolder, ...rest] = path.split("/");
+  return rest.length === 0 ? undefined : subfolder;
 }
+
+/** Type imports count, too: they tie a folder to another just as much. */
+export const subfolderOrder: Rule = (files) =>
+  files.flatMap(({ path, imports }) => {
+    const order = SUBFOLDER_ORDER[folderOf(path)];
+    const own = subfolderOf(path);
+    if (order === undefined || own === undefined) return [];
+    const groups = order.split(" < ").map((group) => group.split(" "));
+    const rankOf = (subfolder: string) => groups.findIndex((group) => group.includes(subfolder));
+    if (rankOf(own) < 0) return [`${path}: give ${own} a place in the order of ${folderOf(path)}`];
+    return imports.flatMap(({ target, line }) => {
+      if (target === undefined || folderOf(target) !== folderOf(path)) return [];
+      const other = subfolderOf(target) ?? own;
+      if (other === own || rankOf(other) < rankOf(own)) return [];
+      return [`${path}:${line}: must not import ${target}: ${other} does not come before ${own}`];
+    });
+  });
+
+/** A module that picks from all parts of the agent hides what it needs. */
+export const partsStayInDaemon: Rule = (files) =>
+  files.flatMap(({ path, imports }) => {
+    if (folderOf(path) !== "agent" || path.startsWith("agent/daemon/")) return [];
+    return imports
+      .filter(({ target }) => target === "agent/daemon/parts.ts")
+      .map(({ line }) => `${path}:${line}: declare the options that it needs, not AgentParts`);
+  });
 
 /** What the pure folders and the simulator must not use, and what they use instead. */
 const AMBIENT: Readonly<Record<string, string>> = {
@@ -140,8 +153,7 @@ const PURE_PACKAGES: Readonly<Record<string, string>> = {
 };
 
 function isPackageAllowed(path: string, specifier: string): boolean {
-  if (PURE_PACKAGES[path] === specifier) return true;
-  return path.startsWith("sim/gossip/") && specifier === "@libp2p/gossipsub";
+  return PURE_PACKAGES[path] === specifier;
 }
 
 /** Packages that only some folders may know. */
@@ -280,7 +292,7 @@ export const pureFilesAreTested: Rule = (files) => {
         if (target === undefined || typeOnly || seen.has(target)) continue;
         seen.add(target);
         const next = byPath.get(target);
-        const near = target.startsWith(`${folder}/`) || target.startsWith(`test/${folder}/`);
+        const near = target.startsWith(`${folder}/`) || isFixtureOf(folder, target);
         if (next !== undefined && near) waiting.push(next);
       }
     }
@@ -293,6 +305,13 @@ export const pureFilesAreTested: Rule = (files) => {
     return [`${path}: no unit test runs it; write test/${path.replace(/\.ts$/, ".test.ts")}`];
   });
 };
+
+/** Sibling folders share the fixtures that lie directly in their parent's tests. */
+function isFixtureOf(folder: string, path: string): boolean {
+  return (
+    path.startsWith(`test/${folder}/`) || `test/${folder}`.startsWith(`${posix.dirname(path)}/`)
+  );
+}
 
 /** Compares the catalogue of errors with the table rows of docs/errors.md. */
 export function errorsAreDocumented(codes: readonly string[], document: string): string[] {

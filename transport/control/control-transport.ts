@@ -7,7 +7,6 @@ import { lookup } from "node:dns/promises";
 import type { Connection, Stream } from "@libp2p/interface";
 import { assert } from "../../core/assert.ts";
 import { GrapevineError } from "../../core/errors.ts";
-import { UPKEEP_MS } from "../../core/gossip/settings.ts";
 import { CONTROL_PACKET_BYTES_MAX } from "../../core/limits.ts";
 import type { CloseReason, ControlListener } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
@@ -21,6 +20,7 @@ import type {
 } from "./contract.ts";
 import { Dials } from "./dials.ts";
 import { bridgeTopics } from "./gossip.ts";
+import { UPKEEP_MS } from "./gossip-settings.ts";
 import { Handshakes, remoteOf } from "./handshakes.ts";
 import { ListenerQueue } from "./listener-queue.ts";
 import { abortConnection, type ControlNode, createControlNode } from "./node.ts";

@@ -1,9 +1,9 @@
 /** Configures GossipSub and connects its topics to the listener. */
 import { hash } from "node:crypto";
 import { type GossipSub, gossipsub, TopicValidatorResult } from "@libp2p/gossipsub";
-import { gossipSettings } from "../../core/gossip/settings.ts";
 import type { ControlListener } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
+import { gossipSettings } from "./gossip-settings.ts";
 
 const VERDICTS = {
   accept: TopicValidatorResult.Accept,

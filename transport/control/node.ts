@@ -18,7 +18,6 @@ import { yamux } from "@libp2p/yamux";
 import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 import { createLibp2p, type Libp2pOptions } from "libp2p";
 import { GrapevineError } from "../../core/errors.ts";
-import { GossipRepair } from "../../core/gossip/repair.ts";
 import { HANDSHAKES_MAX, MEMBERS_MAX } from "../../core/limits.ts";
 import {
   formatHostPort,
@@ -29,6 +28,7 @@ import {
 } from "../addresses.ts";
 import { coalesceWrites } from "./coalesce.ts";
 import { gossipService } from "./gossip.ts";
+import { GossipRepair } from "./gossip-repair.ts";
 import { Guests } from "./guests.ts";
 import { quietLogger } from "./quiet-logger.ts";
 import { type SecureChannelOptions, secureChannel } from "./secure-channel.ts";

@@ -15,7 +15,7 @@ import type {
   StreamMessageEvent,
 } from "@libp2p/interface";
 import { type ICryptoInterface, noise } from "@libp2p/noise";
-import { internalize } from "../../core/internalize.ts";
+import { internalize } from "../../core/collections/internalize.ts";
 import { CERTIFICATE_BYTES_MAX } from "../../core/trust/certificate.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { PeerCheck, PeerVerdict } from "../identity/peer-check.ts";

@@ -6,17 +6,17 @@
 
 import net from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
+import { GrapevineError } from "../../core/errors.ts";
+import { encodeFailure } from "../../core/http/failure.ts";
 import {
   type ClientContext,
   CONNECTION_LIMITS,
   type ConnectionLimits,
   type ListenedConnection,
-} from "../../core/ends/client-context.ts";
-import { HttpClient } from "../../core/ends/http-client.ts";
-import { TcpClient } from "../../core/ends/tcp-client.ts";
-import { GrapevineError } from "../../core/errors.ts";
-import type { FixedMode, ListenerMode } from "../../core/http/destination.ts";
-import { encodeFailure } from "../../core/http/failure.ts";
+} from "../../core/outbound/client-context.ts";
+import type { FixedMode, ListenerMode } from "../../core/outbound/destination.ts";
+import { HttpClient } from "../../core/outbound/http-client.ts";
+import { TcpClient } from "../../core/outbound/tcp-client.ts";
 import type { ProxyUser } from "../../core/router/front.ts";
 import type { Requests } from "../../core/router/requests.ts";
 import type { TlsEnd } from "../../core/tls/client-hello.ts";
@@ -32,7 +32,7 @@ import { type CertificateFor, type ClientCertificates, secureServer } from "./se
 import { readServerName } from "./server-name.ts";
 import type { WildcardPorts } from "./wildcard-ports.ts";
 
-export type { ListenerMode } from "../../core/http/destination.ts";
+export type { ListenerMode } from "../../core/outbound/destination.ts";
 
 export type ListenerEvent =
   | {

@@ -3,7 +3,7 @@
  * constant bytes and the 32 bytes of the key, in base58 (Bitcoin's alphabet). Implemented without
  * libp2p, so that `ca` commands start quickly.
  */
-import { internalize } from "../../core/internalize.ts";
+import { internalize } from "../../core/collections/internalize.ts";
 import type { NodeId } from "../../core/types.ts";
 
 export const PUBLIC_KEY_BYTES = 32;

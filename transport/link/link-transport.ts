@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import type { PeerId, PrivateKey } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
-import { internalize } from "../../core/internalize.ts";
+import { internalize } from "../../core/collections/internalize.ts";
 import { HANDSHAKES_MAX } from "../../core/limits.ts";
 import type { CloseReason, LinkListener, LinkTransport } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";

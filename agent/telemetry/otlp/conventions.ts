@@ -1,6 +1,7 @@
 /** Names and attributes of client spans, by OpenTelemetry's semantic conventions for HTTP and gRPC. */
+
+import { memoize } from "../../../core/collections/memoize.ts";
 import { grpcStatusName } from "../../../core/http2/grpc.ts";
-import { memoize } from "../../../core/memoize.ts";
 import type { AttemptRecord, DecisionRecord } from "../../../core/record.ts";
 import type { TraceExport } from "../../config/otlp.ts";
 import { type Attribute, attribute, SharedAttribute, sharedAttribute } from "./values.ts";

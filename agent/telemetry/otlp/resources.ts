@@ -2,7 +2,7 @@
  * Whom telemetry describes. Metrics and logs are the agent's own. Spans belong to the service that sent the
  * request, because service maps would otherwise show the mesh as a hub.
  */
-import { memoize } from "../../../core/memoize.ts";
+import { memoize } from "../../../core/collections/memoize.ts";
 import { CLIENTS } from "../../../observe/history.ts";
 import { VERSION } from "../../version.ts";
 import { type Attribute, attribute } from "./values.ts";

@@ -1,6 +1,7 @@
 /** A LocalNode without a mesh: real registrations, events and log over a view that a test sets. */
-import type { Forward, LocalNode, NodeStatus } from "../../../agent/api/node.ts";
+import type { LocalNode, NodeStatus } from "../../../agent/api/node.ts";
 import { Sessions } from "../../../agent/api/sessions.ts";
+import type { Forward } from "../../../agent/listeners/service-listener.ts";
 import { PolicyAdministration } from "../../../agent/policies/administration.ts";
 import { Registrations } from "../../../agent/registrations/registrations.ts";
 import { EventBus } from "../../../agent/telemetry/events.ts";

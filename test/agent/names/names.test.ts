@@ -4,7 +4,7 @@
 import * as http from "node:http";
 import { connect, createServer, type Server } from "node:net";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { serviceListeners } from "../../../agent/daemon/service-listener.ts";
+import { serviceListeners } from "../../../agent/listeners/service-listener.ts";
 import { Names, type NamesOptions } from "../../../agent/names/names.ts";
 import { parseAddressBlock } from "../../../core/dns/address-block.ts";
 import type { InstanceView, MeshView } from "../../../core/view.ts";

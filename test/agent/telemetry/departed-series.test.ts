@@ -3,7 +3,7 @@ import { DEPARTED_SERIES_MAX } from "../../../agent/telemetry/metric-family.ts";
 import { MetricsRegistry, SERIES_PER_FAMILY_MAX } from "../../../agent/telemetry/metrics.ts";
 import { presenceOf } from "../../../agent/telemetry/presence.ts";
 import { createServedMetrics } from "../../../agent/telemetry/request-metrics.ts";
-import type { LocalInstance } from "../../../core/ends/gate.ts";
+import type { LocalInstance } from "../../../core/view.ts";
 import { instanceView, memberView, meshView } from "../views.ts";
 
 const MINUTE_MS = 60_000;

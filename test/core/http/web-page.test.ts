@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { destinationOf } from "../../../core/http/destination.ts";
+import { destinationOf } from "../../../core/outbound/destination.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import { parseRequest } from "./judged.ts";
 

@@ -1,8 +1,8 @@
 /** Bytes that a node holds for its peers: pending calls, and bodies that wait for their reader. */
 import { beforeEach, describe, expect, it } from "vitest";
-import type { ExchangeObserver } from "../../../core/ends/exchange.ts";
 import type { CallDone } from "../../../core/link/calls.ts";
 import type { OnCall } from "../../../core/link/mux-owner.ts";
+import type { ExchangeObserver } from "../../../core/memory/exchange.ts";
 import type { NodeId } from "../../../core/types.ts";
 import { type Accept, Notes, OK, REQUEST, World } from "./world.ts";
 

@@ -1,10 +1,11 @@
 /** Requests that are sent over links without retries, and report the link's errors unchanged. */
-import type { Exchange, ExchangeObserver } from "../../../core/ends/exchange.ts";
-import { Gate, type LocalInstance } from "../../../core/ends/gate.ts";
-import { openExchange } from "../../../core/ends/memory-client.ts";
-import { acceptInMemory, type ServeInMemory } from "../../../core/ends/memory-instance.ts";
+
 import type { RequestHead } from "../../../core/http/message.ts";
+import { Gate } from "../../../core/inbound/gate.ts";
 import type { Links } from "../../../core/link/links.ts";
+import type { Exchange, ExchangeObserver } from "../../../core/memory/exchange.ts";
+import { openExchange } from "../../../core/memory/memory-client.ts";
+import { acceptInMemory, type ServeInMemory } from "../../../core/memory/memory-instance.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type { Retries, RoutingPolicies } from "../../../core/router/policy.ts";
 import { Requests } from "../../../core/router/requests.ts";
@@ -12,6 +13,7 @@ import { Services } from "../../../core/router/services.ts";
 import type { Clock } from "../../../core/seams.ts";
 import type { AcceptStream } from "../../../core/stream/carrier.ts";
 import type { NodeId, ServiceKey } from "../../../core/types.ts";
+import type { LocalInstance } from "../../../core/view.ts";
 import { createRoutingPolicies } from "../../../policies/routing.ts";
 import { instance, meshView, NO_ROUTES } from "../router/fakes.ts";
 

@@ -4,10 +4,10 @@ import { createSharedMemory, MemoryNumbers } from "../../../agent/threads/shared
 import { buffer, READ } from "../../../core/bytes/arena.ts";
 import { BODY_TUNNEL, BodyReader } from "../../../core/http/body.ts";
 import { LINK_DEFAULTS, ONE_WAY } from "../../../core/link/config.ts";
-import { decodeError } from "../../../core/link/failures.ts";
 import { type AcceptStream, Carrier } from "../../../core/stream/carrier.ts";
 import { OPEN } from "../../../core/stream/frames.ts";
 import type { Stream, StreamEnd } from "../../../core/stream/stream.ts";
+import { decodeError } from "../../../core/stream/wire-error.ts";
 import type { NodeId } from "../../../core/types.ts";
 import { World } from "./world.ts";
 

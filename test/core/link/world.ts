@@ -1,10 +1,10 @@
 /** A test environment for links: virtual time, an in-memory network, and recording observers. */
 import { assert } from "../../../core/assert.ts";
-import type { Exchange, ExchangeObserver } from "../../../core/ends/exchange.ts";
 import type { RawHeaders, RequestHead, ResponseHead } from "../../../core/http/message.ts";
 import type { LinkConfig } from "../../../core/link/config.ts";
 import { type LinkEvent, Links, type LinksOptions } from "../../../core/link/links.ts";
 import type { OnCall } from "../../../core/link/mux-owner.ts";
+import type { Exchange, ExchangeObserver } from "../../../core/memory/exchange.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type {
   Clock,

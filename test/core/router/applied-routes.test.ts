@@ -5,7 +5,7 @@ import type { ServiceKey } from "../../../core/types.ts";
 import { Http2Peer } from "../../../sim/wire/http2-peer.ts";
 import type { SimSocket } from "../../../sim/wire/socket.ts";
 import { ORDERS, route, routing, to } from "../../policies/routes/fixture.ts";
-import { Mesh } from "../ends/mesh.ts";
+import { Mesh } from "../proxy-mesh.ts";
 import { front, instance, meshView } from "./fakes.ts";
 import { RouterFixture } from "./router-fixture.ts";
 

@@ -3,11 +3,11 @@
  * capacity for a quarter of the users' requests.
  */
 import { expect, it } from "vitest";
-import type { Exchange } from "../../../core/ends/exchange.ts";
-import { Gate, type LocalInstance } from "../../../core/ends/gate.ts";
-import { openExchange } from "../../../core/ends/memory-client.ts";
-import { acceptInMemory } from "../../../core/ends/memory-instance.ts";
 import { fieldValue } from "../../../core/http/syntax.ts";
+import { Gate } from "../../../core/inbound/gate.ts";
+import type { Exchange } from "../../../core/memory/exchange.ts";
+import { openExchange } from "../../../core/memory/memory-client.ts";
+import { acceptInMemory } from "../../../core/memory/memory-instance.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import { CallChains } from "../../../core/router/call-chains.ts";
 import { Requests } from "../../../core/router/requests.ts";
@@ -15,6 +15,7 @@ import { Services } from "../../../core/router/services.ts";
 import type { AcceptStream } from "../../../core/stream/carrier.ts";
 import { Loopback } from "../../../core/stream/loopback.ts";
 import type { Millis, NodeId, ServiceKey } from "../../../core/types.ts";
+import type { LocalInstance } from "../../../core/view.ts";
 import { createRoutingPolicies } from "../../../policies/routing.ts";
 import { AgendaClock } from "../../policies/load/agenda-clock.ts";
 import { front, instance, meshView, NO_ROUTES } from "./fakes.ts";

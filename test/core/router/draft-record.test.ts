@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { READ, SCRATCH, writeText } from "../../../core/bytes/arena.ts";
-import { destinationOf } from "../../../core/http/destination.ts";
 import { judgeRequest } from "../../../core/http/judge.ts";
 import { readJudgedRequest } from "../../../core/http/judged-request.ts";
+import { destinationOf } from "../../../core/outbound/destination.ts";
 import { draftRecord } from "../../../core/router/draft-record.ts";
 import type { WallMillis } from "../../../core/types.ts";
 import { heapUsed } from "../../heap-used.ts";

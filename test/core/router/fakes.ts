@@ -1,9 +1,9 @@
 /** Backends that follow the contract and record their calls, and views. */
 
-import type { Exchange, ExchangeObserver } from "../../../core/ends/exchange.ts";
-import type { AttemptContext, ServeInMemory } from "../../../core/ends/memory-instance.ts";
 import { GrapevineError } from "../../../core/errors.ts";
 import type { RawHeaders, RequestHead, ResponseHead } from "../../../core/http/message.ts";
+import type { Exchange, ExchangeObserver } from "../../../core/memory/exchange.ts";
+import type { AttemptContext, ServeInMemory } from "../../../core/memory/memory-instance.ts";
 import { NO_EXTERNAL_HOSTS } from "../../../core/router/external-hosts.ts";
 import type { FrontRequest } from "../../../core/router/front.ts";
 import type { Routing } from "../../../core/router/routing.ts";

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { Exchange } from "../../../core/ends/exchange.ts";
 import { GrapevineError } from "../../../core/errors.ts";
+import type { Exchange } from "../../../core/memory/exchange.ts";
 import type { MemberState } from "../../../core/types.ts";
 import type { FakeAttempt, NotingObserver } from "./fakes.ts";
 import { front, instance, member, meshView } from "./fakes.ts";

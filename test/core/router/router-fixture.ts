@@ -1,9 +1,10 @@
 /** Requests in virtual time, with instances and a view controlled by the test. */
-import type { Exchange, ExchangeObserver } from "../../../core/ends/exchange.ts";
-import { Gate, type LocalInstance } from "../../../core/ends/gate.ts";
-import { openExchange } from "../../../core/ends/memory-client.ts";
-import { acceptInMemory } from "../../../core/ends/memory-instance.ts";
+
+import { Gate } from "../../../core/inbound/gate.ts";
 import type { CarrierWaiter } from "../../../core/link/peer-record.ts";
+import type { Exchange, ExchangeObserver } from "../../../core/memory/exchange.ts";
+import { openExchange } from "../../../core/memory/memory-client.ts";
+import { acceptInMemory } from "../../../core/memory/memory-instance.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type { DecisionRecord } from "../../../core/record.ts";
 import type { FrontRequest } from "../../../core/router/front.ts";
@@ -14,7 +15,7 @@ import { SERVICE_DEFAULTS, type ServiceSettings } from "../../../core/router/ser
 import { Services } from "../../../core/router/services.ts";
 import { Loopback } from "../../../core/stream/loopback.ts";
 import type { Millis, NodeId } from "../../../core/types.ts";
-import type { MeshView } from "../../../core/view.ts";
+import type { LocalInstance, MeshView } from "../../../core/view.ts";
 import { createRoutingPolicies } from "../../../policies/routing.ts";
 import { FakeBackends, NO_ROUTES, NotingObserver, VirtualClock } from "./fakes.ts";
 

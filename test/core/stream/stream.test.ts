@@ -4,6 +4,7 @@ import { memory, READ, SCRATCH, words } from "../../../core/bytes/arena.ts";
 import { GrapevineError } from "../../../core/errors.ts";
 import { BODY_UNTIL_CLOSE, BodyReader } from "../../../core/http/body.ts";
 import { type AcceptStream, Carrier } from "../../../core/stream/carrier.ts";
+import { ChunkWriter } from "../../../core/stream/chunk-writer.ts";
 import {
   CREDIT,
   closeFrame,
@@ -63,6 +64,14 @@ function send(stream: Stream, body: BodyReader, length: number): number {
 }
 
 describe("a stream", () => {
+  it("takes from a writer of chunks only what its window holds", () => {
+    const { run, server, stream } = open();
+    const writer = new ChunkWriter(stream);
+    expect(writer.write(new Uint8Array(FIRST_WINDOW_BYTES + 10))).toBe(false);
+    run();
+    expect([server.bytes, writer.waitingBytes]).toEqual([FIRST_WINDOW_BYTES, 10]);
+  });
+
   it("blocks its sender until the reader has taken the data", () => {
     const { run, client, server, stream } = open();
     const body = new BodyReader();

@@ -4,7 +4,6 @@ import { expect, it } from "vitest";
 import { memory, SCRATCH, words, writeText } from "../../../core/bytes/arena.ts";
 import { GrapevineError } from "../../../core/errors.ts";
 import { LINK_DEFAULTS } from "../../../core/link/config.ts";
-import { encodeError } from "../../../core/link/failures.ts";
 import { encodeHello, FRAME } from "../../../core/link/frames.ts";
 import { Outbox } from "../../../core/link/outbox.ts";
 import {
@@ -18,6 +17,7 @@ import {
   RESET,
 } from "../../../core/stream/frames.ts";
 import { writeOpening } from "../../../core/stream/opening.ts";
+import { encodeError } from "../../../core/stream/wire-error.ts";
 import { MESSAGE } from "../../../transport/link/sealing.ts";
 
 const DOCUMENT = readFileSync(new URL("../../../docs/data-path.md", import.meta.url), "utf8");

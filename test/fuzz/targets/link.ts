@@ -12,14 +12,14 @@ import {
   SEALED as SEALED_AT,
   writeText,
 } from "../../../core/bytes/arena.ts";
-import { readArrivedRequest } from "../../../core/ends/arrived-head.ts";
-import { ServedRequest } from "../../../core/ends/served-request.ts";
 import { GrapevineError } from "../../../core/errors.ts";
-import { decodeError, encodeError } from "../../../core/link/failures.ts";
+import { readArrivedRequest } from "../../../core/inbound/arrived-head.ts";
+import { ServedRequest } from "../../../core/inbound/served-request.ts";
 import { encodeHello, FRAME } from "../../../core/link/frames.ts";
 import { FLAG_END, FLAG_UNSIZED, OPEN } from "../../../core/stream/frames.ts";
 import { readOpening, requestStart, writeOpening } from "../../../core/stream/opening.ts";
 import type { Stream } from "../../../core/stream/stream.ts";
+import { decodeError, encodeError } from "../../../core/stream/wire-error.ts";
 import { bestAead } from "../../../transport/crypto/aead.ts";
 import { ChaChaState } from "../../../transport/crypto/cipher-state.ts";
 import { MESSAGE, Opener, Sealer } from "../../../transport/link/sealing.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import type { ArrivedHead } from "../../../core/arrival.ts";
+import type { ArrivedHead } from "../../../core/inbound/arrival.ts";
 import type { NodeId, ServiceKey } from "../../../core/types.ts";
 import { AccessControl } from "../../../policies/access/access-control.ts";
 import { accessPolicy } from "./fixture.ts";

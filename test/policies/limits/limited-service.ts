@@ -1,5 +1,5 @@
 /** RateLimits for tests, and requests that arrive at the service. */
-import type { Arrival } from "../../../core/arrival.ts";
+import type { Arrival } from "../../../core/inbound/arrival.ts";
 import type { PolicyDocument } from "../../../core/policy.ts";
 import type { NodeId, ServiceKey, WallMillis } from "../../../core/types.ts";
 

@@ -3,18 +3,20 @@
  * workers and a queue, and clients that send at a constant rate regardless of responses, and give
  * up after two seconds.
  */
-import { Arrivals } from "../../../core/arrival.ts";
-import type { Exchange, ExchangeObserver } from "../../../core/ends/exchange.ts";
-import { Gate, type LocalInstance } from "../../../core/ends/gate.ts";
-import { openExchange } from "../../../core/ends/memory-client.ts";
-import { acceptInMemory } from "../../../core/ends/memory-instance.ts";
+
 import { GrapevineError } from "../../../core/errors.ts";
+import { Arrivals } from "../../../core/inbound/arrival.ts";
+import { Gate } from "../../../core/inbound/gate.ts";
+import type { Exchange, ExchangeObserver } from "../../../core/memory/exchange.ts";
+import { openExchange } from "../../../core/memory/memory-client.ts";
+import { acceptInMemory } from "../../../core/memory/memory-instance.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import { Requests } from "../../../core/router/requests.ts";
 import { SERVICE_DEFAULTS, type ServiceSettings } from "../../../core/router/service-settings.ts";
 import { Services } from "../../../core/router/services.ts";
 import { Loopback } from "../../../core/stream/loopback.ts";
 import type { NodeId } from "../../../core/types.ts";
+import type { LocalInstance } from "../../../core/view.ts";
 import { Admission } from "../../../policies/admission.ts";
 import { createRoutingPolicies } from "../../../policies/routing.ts";
 import { front, instance, meshView, NO_ROUTES } from "../../core/router/fakes.ts";

@@ -8,7 +8,7 @@ import type { NodeId, WallMillis } from "../../../core/types.ts";
 import type { InstanceView } from "../../../core/view.ts";
 import { AccessTable } from "../../../policies/access/access-table.ts";
 import { PolicyIndex } from "../../../policies/documents/policy-index.ts";
-import { FaultInjection } from "../../../policies/drills/injection.ts";
+import { FaultInjection } from "../../../policies/faults/injection.ts";
 import { gatewayPorts } from "../../../policies/gateways/gateway-routing.ts";
 import { LimitExchange } from "../../../policies/limits/exchange.ts";
 import { RateLimits } from "../../../policies/limits/rate-limits.ts";

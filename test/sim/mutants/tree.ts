@@ -7,7 +7,18 @@ import { applyHunks, type FilePatch } from "./patch.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 /** Everything that the command line depends on. */
-const COPIED = ["agent", "cli", "core", "lab", "membership", "policies", "sim", "transport"];
+const COPIED = [
+  "agent",
+  "cli",
+  "core",
+  "lab",
+  "membership",
+  "node",
+  "observe",
+  "policies",
+  "sim",
+  "transport",
+];
 const ALONE = ["index.ts", "package.json", "tsconfig.json"];
 
 export interface Tree {

@@ -1,9 +1,9 @@
 import type net from "node:net";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { Exchange, ExchangeObserver } from "../../../core/ends/exchange.ts";
-import { openExchange } from "../../../core/ends/memory-client.ts";
 import { GrapevineError } from "../../../core/errors.ts";
 import type { RawHeaders, RequestHead, ResponseHead } from "../../../core/http/message.ts";
+import type { Exchange, ExchangeObserver } from "../../../core/memory/exchange.ts";
+import { openExchange } from "../../../core/memory/memory-client.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import { eventually, Rig } from "./rig.ts";
 

@@ -1,11 +1,11 @@
 /** The data path between the listeners and the targets of a rig: requests, loopback, connection pools. */
 
 import type { Socket } from "node:net";
-import { Gate, type LocalInstance } from "../../../core/ends/gate.ts";
-import { POOL_DEFAULTS, type PoolLimits } from "../../../core/ends/instance-pool.ts";
-import { Serving } from "../../../core/ends/serving.ts";
 import { GrapevineError } from "../../../core/errors.ts";
 import type { BodyReader } from "../../../core/http/body.ts";
+import { Gate } from "../../../core/inbound/gate.ts";
+import { POOL_DEFAULTS, type PoolLimits } from "../../../core/inbound/instance-pool.ts";
+import { Serving } from "../../../core/inbound/serving.ts";
 import type { DecisionRecord } from "../../../core/record.ts";
 import type { Caller } from "../../../core/router/caller.ts";
 import type { FrontRequest } from "../../../core/router/front.ts";
@@ -13,7 +13,7 @@ import { Requests } from "../../../core/router/requests.ts";
 import { Services } from "../../../core/router/services.ts";
 import { Loopback } from "../../../core/stream/loopback.ts";
 import type { NodeId, ServiceKey, ServiceProtocol } from "../../../core/types.ts";
-import type { MeshView } from "../../../core/view.ts";
+import type { LocalInstance, MeshView } from "../../../core/view.ts";
 import { SystemClock } from "../../../transport/clock.ts";
 import { systemRandom } from "../../../transport/entropy.ts";
 import type { UpstreamTarget } from "../../../transport/http/dial.ts";

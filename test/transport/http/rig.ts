@@ -4,7 +4,7 @@
  */
 import http from "node:http";
 import net from "node:net";
-import type { PoolLimits } from "../../../core/ends/instance-pool.ts";
+import type { PoolLimits } from "../../../core/inbound/instance-pool.ts";
 import type { FrontRequest } from "../../../core/router/front.ts";
 import type { ServiceKey, ServiceProtocol } from "../../../core/types.ts";
 import type { UpstreamTarget } from "../../../transport/http/dial.ts";

@@ -1,0 +1,81 @@
+/**
+ * The agent's side of /v1/actors, for programs on this host that call or host actors. Hosted types
+ * are in the directory while the connection is open: when it closes, other hosts own the keys at
+ * once and pending calls fail.
+ */
+import type { IncomingMessage } from "node:http";
+import type { Duplex } from "node:stream";
+import type { WebSocket } from "ws";
+import { WebSocketServer } from "ws";
+import { MESSAGE_BYTES_MAX, WORKLOAD_FIELD } from "../actors/actor-socket.ts";
+import { ActorSession, type ActorSessionOptions } from "./actor-session.ts";
+import { closeClients } from "./close-clients.ts";
+import { ApiError } from "./problem.ts";
+
+const SESSIONS_MAX = 256;
+const PING_INTERVAL_MS = 1_000;
+/** A program that misses this many pings is considered frozen: its actors move to other hosts. */
+const UNANSWERED_PINGS_MAX = 5;
+
+export interface ActorSessionsOptions extends ActorSessionOptions {
+  /** Default PING_INTERVAL_MS. */
+  readonly pingIntervalMs?: number;
+}
+
+export class ActorSessions {
+  readonly #options: ActorSessionsOptions;
+  readonly #server = new WebSocketServer({
+    noServer: true,
+    maxPayload: MESSAGE_BYTES_MAX,
+    perMessageDeflate: false,
+  });
+
+  constructor(options: ActorSessionsOptions) {
+    this.#options = options;
+  }
+
+  /** Takes over the connection; throws an ApiError if it cannot. */
+  accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+    if (this.#server.clients.size >= SESSIONS_MAX) {
+      const message = `${SESSIONS_MAX} programs already use actors through this agent, which is the limit`;
+      throw new ApiError("too_large", message, { status: 503 });
+    }
+    // Anyone who can open the socket may register any instance, and so call as any workload of this host.
+    const workload = String(request.headers[WORKLOAD_FIELD] ?? "");
+    this.#server.handleUpgrade(request, socket, head, (client) => this.#serve(client, workload));
+  }
+
+  close(): Promise<void> {
+    return closeClients(this.#server);
+  }
+
+  #serve(client: WebSocket, workload: string): void {
+    const { log } = this.#options;
+    const session = new ActorSession(client, this.#options, workload);
+    client.on("error", (error) => log.debug({ err: error }, "actor connection failed"));
+    const pings = this.#ping(client);
+    client.once("close", () => {
+      clearInterval(pings);
+      session.end();
+    });
+  }
+
+  /** Disconnects a frozen program, so that its keys move to another host. */
+  #ping(client: WebSocket): NodeJS.Timeout {
+    const { log, pingIntervalMs = PING_INTERVAL_MS } = this.#options;
+    let unanswered = 0;
+    client.on("pong", () => {
+      unanswered = 0;
+    });
+    // Counts pings instead of time, so that a frozen agent does not blame its clients.
+    return setInterval(() => {
+      if (unanswered < UNANSWERED_PINGS_MAX) {
+        unanswered += 1;
+        client.ping();
+        return;
+      }
+      log.warn(`closed an actor connection: ${unanswered} pings were not answered`);
+      client.terminate();
+    }, pingIntervalMs);
+  }
+}

@@ -1,0 +1,90 @@
+/** Connects the running node to the queries that agents ask each other about the mesh. */
+import { readKeptCertificate } from "../../core/trust/certificate.ts";
+import type { NodeId, ServiceKey } from "../../core/types.ts";
+import type { LocalInstance } from "../../core/view.ts";
+import type { MeshNode } from "../../node/mesh-node.ts";
+import { isReported } from "../../observe/changes.ts";
+import type { ReportedEvent } from "../../observe/report.ts";
+import type { Asker } from "../observe/ask.ts";
+import { CallerSearch } from "../observe/caller-search.ts";
+import { MeshWatch } from "../observe/mesh-watch.ts";
+import { ownCondition } from "../observe/own-condition.ts";
+import { policiesInForce } from "../observe/policies.ts";
+import { RequestSearch } from "../observe/request-search.ts";
+import { TraceSpread } from "../observe/trace-spread.ts";
+import { descriptorReader } from "../telemetry/descriptors.ts";
+import type { EventBus } from "../telemetry/events.ts";
+import type { EarlyParts } from "./parts.ts";
+import { readinessOf } from "./readiness.ts";
+
+export interface Watching {
+  readonly watch: MeshWatch;
+  readonly requests: RequestSearch;
+  readonly callers: CallerSearch;
+}
+
+export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Watching {
+  const { clock, events, observation, records, data } = parts;
+  const { history, roster, delays, served } = observation;
+  observation.traffic.takeUnrecorded = () => node.actors.router.unrecorded.take();
+  const sources = {
+    node,
+    data,
+    clock,
+    startedMs: Math.round(performance.timeOrigin),
+    delays,
+    descriptors: descriptorReader(),
+    reasons: () => readinessOf({ ...parts, node }, true).reasons,
+  };
+  const asker: Asker = {
+    clock,
+    view: () => node.view(),
+    call: (peer, address, payload, deadlineMs, done) =>
+      node.links.call(peer, address, payload, deadlineMs, done),
+  };
+  const certificateOf = (member: NodeId) =>
+    readKeptCertificate(node.directory.get(member)?.certificate);
+  const observedBy = (member: NodeId) => certificateOf(member)?.observe ?? [];
+  const requests = new RequestSearch(records, served, asker, observedBy);
+  const { exporter } = observation;
+  if (exporter !== undefined) {
+    observation.spread = new TraceSpread(asker, records, (recorded) => exporter.add(recorded));
+  }
+  const callers = new CallerSearch(asker, (namespace) => node.access.seen.of(namespace));
+  const watch = new MeshWatch({
+    ...asker,
+    history,
+    roster,
+    answerOther: (peer, fields) =>
+      requests.answer(peer, fields) ?? callers.answer(fields) ?? observation.spread?.answer(fields),
+    condition: () => ownCondition(sources),
+    eventsAfter: (seq) => reportedAfter(events, seq),
+    validityOf: certificateOf,
+    isRevoked: parts.isRevoked,
+    drills: () => node.protection.faults.active,
+    policiesOf: (service) =>
+      policiesInForce(service as ServiceKey, {
+        routing: node.routing,
+        faults: node.protection.faults.active,
+        settingsOf: (key, parent) => node.serviceSettings.find(key, parent),
+        accessOf: (key) => node.access.policiesOf(key),
+        limitsOf: (key) => node.protection.limits.policiesOf(key),
+      }),
+  });
+  return { watch, requests, callers };
+}
+
+function reportedAfter(events: EventBus, seq: number): ReportedEvent[] {
+  return events
+    .recent(Number.MAX_SAFE_INTEGER)
+    .filter((event) => event.seq > seq && isReported(event.type))
+    .map((event) => ({
+      seq: event.seq,
+      at: Date.parse(event.time),
+      type: event.type,
+      subject: event.instance ?? event.member ?? event.memberId ?? "",
+      service: event.service ?? "",
+      agent: event.agent ?? "",
+      detail: event.detail ?? "",
+    }));
+}

@@ -1,0 +1,94 @@
+/**
+ * The sockets behind this agent's data path: its connections to local instances and to servers outside
+ * the mesh.
+ */
+import type { Socket } from "node:net";
+import { GrapevineError } from "../../core/errors.ts";
+import type { Entrance } from "../../core/inbound/gate.ts";
+import { POOL_DEFAULTS } from "../../core/inbound/instance-pool.ts";
+import { Serving } from "../../core/inbound/serving.ts";
+import type { Routing } from "../../core/router/routing.ts";
+import type { Clock } from "../../core/seams.ts";
+import type { AcceptStream } from "../../core/stream/carrier.ts";
+import type { NodeId, ServiceKey } from "../../core/types.ts";
+import type { LocalInstance } from "../../core/view.ts";
+import type { UpstreamTarget } from "../../transport/http/dial.ts";
+import { createNetDialer } from "../../transport/loop/net-dialer.ts";
+import { flushAtTurnEnd } from "../../transport/loop/turn-end.ts";
+import type { Maintenance } from "../registrations/maintenance.ts";
+import type { Registrations } from "../registrations/registrations.ts";
+import type { ServedRequests } from "../telemetry/served-requests.ts";
+import { externalTarget, outsideTarget } from "./outside.ts";
+
+interface Instances {
+  readonly registrations: Pick<Registrations, "served" | "target">;
+  readonly maintenance: Pick<Maintenance, "covers">;
+  readonly routing: () => Routing;
+}
+
+export class DataPath {
+  readonly #self: NodeId;
+  readonly #clock: Clock;
+  readonly #instances: Instances;
+  readonly #dialer = createNetDialer();
+  readonly #served: Pick<ServedRequests, "add">;
+  #serving: Serving<LocalInstance, UpstreamTarget> | undefined;
+
+  constructor(
+    self: NodeId,
+    clock: Clock,
+    instances: Instances,
+    served: Pick<ServedRequests, "add">,
+  ) {
+    this.#self = self;
+    this.#clock = clock;
+    this.#instances = instances;
+    this.#served = served;
+  }
+
+  /** An instance of this host, or a server outside the mesh that a policy declares. */
+  find(service: ServiceKey, id: string): LocalInstance | undefined {
+    const { registrations, routing } = this.#instances;
+    const served = registrations.served(service, id);
+    if (served !== undefined) return served;
+    const external = routing().externalHosts.get(service);
+    return external?.id === id ? external : undefined;
+  }
+
+  serve(gate: Entrance<LocalInstance>): AcceptStream {
+    gate.watch({ onEnd: (visit) => this.#served.add(visit, this.#clock.now() - visit.startedAt) });
+    const serving = new Serving<LocalInstance, UpstreamTarget>({
+      self: this.#self,
+      clock: this.#clock,
+      dialer: this.#dialer,
+      limits: POOL_DEFAULTS,
+      flushSoon: flushAtTurnEnd,
+      gate,
+      targetOf: (instance, port, kind, client) => {
+        const { service, id } = instance;
+        const { registrations, maintenance, routing } = this.#instances;
+        const external = routing().externalHosts.get(service);
+        if (external === instance) return externalTarget(external, kind, client);
+        const what = `instance ${id} of ${service}`;
+        if (maintenance.covers(service, id)) {
+          return new GrapevineError("draining", `${what} is in maintenance`);
+        }
+        const target = registrations.target(service, id, port);
+        return target ?? new GrapevineError("not_owner", `${what} was removed`);
+      },
+      outside: outsideTarget,
+      speaksHttp2: ({ service }, port) => this.#instances.routing().speaksHttp2(service, port),
+    });
+    this.#serving = serving;
+    return (stream, word, at, end) => serving.accept(stream, word, at, end);
+  }
+
+  /** Whether a socket that a listener accepted is the other end of a connection made here. */
+  owns(socket: Socket): boolean {
+    return this.#dialer.owns(socket);
+  }
+
+  close(): void {
+    this.#serving?.close();
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * Opens a port that leads to one service. For HTTP services, each request is routed on its own;
+ * other protocols are tunnelled.
+ */
+
+import type { Socket } from "node:net";
+import type { MeshTarget } from "../../core/names.ts";
+import type { Requests } from "../../core/router/requests.ts";
+import type { ServiceKey, ServiceProtocol } from "../../core/types.ts";
+import type { MeshView } from "../../core/view.ts";
+import { type HostPort, isLoopback } from "../../transport/addresses.ts";
+import {
+  createHttpListener,
+  createTcpListener,
+  type Listener,
+  type ListenerEvent,
+} from "../../transport/http/listener.ts";
+import type { WildcardPorts } from "../../transport/http/wildcard-ports.ts";
+
+/** A local port that leads to a service, kept by the agent until removed. */
+export interface Forward {
+  readonly service: ServiceKey;
+  /** The service port to dial; if undefined, forwardPort chooses one. */
+  readonly port: number | undefined;
+  /** HOST:PORT where the agent listens, with the actual port. */
+  readonly listen: string;
+}
+
+/**
+ * The service port that a forward dials: its own, else 80 if the service has it, else the service's
+ * lowest. It is chosen per connection, so a forward may be created before its service exists.
+ */
+function forwardPort(forward: Pick<Forward, "service" | "port">, view: MeshView): number {
+  if (forward.port !== undefined) return forward.port;
+  const service = view.services.get(forward.service);
+  const ports = service?.instances.flatMap((instance) => instance.ports) ?? [];
+  return ports.length === 0 || ports.includes(80) ? 80 : Math.min(...ports);
+}
+
+/** Options shared by all such listeners of an agent. */
+export interface ServiceFront {
+  readonly requests: Requests;
+  readonly report: (event: ListenerEvent) => void;
+  /** Resolves once this agent knows the mesh; connections wait for it. */
+  readonly opened: Promise<void>;
+  /** True if this agent itself opened the connection. */
+  readonly isOwn: (socket: Socket) => boolean;
+  readonly view: () => MeshView;
+  /** Whether other threads listen at the same addresses. */
+  readonly isShared?: boolean;
+  /** Set if a Gateway of this agent has the port on all addresses. */
+  readonly guestOf?: WildcardPorts;
+}
+
+export interface ServicePort extends MeshTarget {
+  /** If undefined, forwardPort chooses one for each connection. */
+  readonly port: number | undefined;
+  readonly protocol: ServiceProtocol;
+}
+
+/** An open port, in one thread or several. */
+export type ServiceListener = Omit<Listener, "connections">;
+
+/** `name` identifies the listener in records. Rejects with `address_in_use` or `invalid_argument`. */
+export type OpenServiceListener = (
+  address: HostPort,
+  name: string,
+  target: ServicePort,
+) => Promise<ServiceListener>;
+
+export function serviceListeners(common: ServiceFront): OpenServiceListener {
+  return (address, name, target) => {
+    const { service, instance, protocol } = target;
+    const mode = {
+      kind: "service",
+      service,
+      instance,
+      get port() {
+        return target.port ?? forwardPort({ service, port: undefined }, common.view());
+      },
+      refusesPages: isLoopback(address.host),
+    } as const;
+    const options = { ...common, ...address, name, mode };
+    return protocol === "tcp" ? createTcpListener(options) : createHttpListener(options);
+  };
+}

@@ -1,0 +1,146 @@
+/**
+ * What policies see of a request, TCP connection or actor call that arrives at this agent. They
+ * judge it after its head was read and before anything is sent to the instance.
+ *
+ * The order is fixed: who may call (access), how often (rate limits), and whether there is capacity
+ * (admission). Services that no policy selects skip all of this at no cost.
+ */
+
+import type { GrapevineError } from "../errors.ts";
+import type { Addressed } from "../stream/opening-extension.ts";
+import type { Pacer } from "../stream/pacer.ts";
+import type { Millis, NodeId, ServiceKey } from "../types.ts";
+
+/** The head of a message, read only where a policy asks for it. */
+export interface ArrivedHead {
+  readonly kind: "http" | "tcp" | "actor";
+  /** The method of an HTTP request or actor call; "" for a TCP connection. */
+  readonly method: string;
+  /** The path with its query; "" for anything but HTTP. */
+  readonly path: string;
+  /** The value of a header field, by its name in lower case. */
+  readonly field: (name: string) => string | undefined;
+}
+
+/** Valid only during the call that it is passed to: the head lies in memory that is reused. */
+export interface Arrival {
+  readonly service: ServiceKey;
+  /** "" for actors. */
+  readonly instance: string;
+  readonly port: number;
+  /** The agent that sent it; this agent's own id for callers on this host. */
+  readonly peer: NodeId;
+  /** The caller's SPIFFE id, limited to what the certificate of `peer` allows it to claim. */
+  readonly caller: string;
+  readonly head: ArrivedHead;
+  readonly addressed?: readonly Addressed[];
+}
+
+/** An attempt that was admitted. Valid only during the call that it is passed to. */
+export interface ServedAttempt {
+  readonly service: ServiceKey;
+  readonly instance: string;
+  readonly kind: ArrivedHead["kind"];
+  readonly startedAt: Millis;
+  /** The response status; 0 without a response. */
+  readonly status: number;
+  /** Why the attempt failed or was canceled. */
+  readonly error: GrapevineError | undefined;
+}
+
+export interface ArrivalPolicy {
+  /** Whether the policy also judges an attempt as a call of this service. */
+  follows?(addressed: Addressed): boolean;
+  /** Whether the policy applies to this service. */
+  selects(service: ServiceKey): boolean;
+  /** Returns the reason for refusing the attempt, or undefined to admit it. */
+  judge(arrival: Arrival, now: Millis): GrapevineError | undefined;
+  /** Returns why an open TCP connection must be closed after a change of policies, or undefined. */
+  reconsider?(arrival: Arrival): GrapevineError | undefined;
+  /**
+   * Returns the pacer for the service's request and response bodies, if the policy limits bytes.
+   */
+  pacerOf?(service: ServiceKey): Pacer | undefined;
+  /** The response head of an admitted attempt has arrived. */
+  onAnswered?(attempt: ServedAttempt, now: Millis): void;
+  /** An admitted attempt has ended. Called once. */
+  onEnd?(attempt: ServedAttempt, now: Millis): void;
+}
+
+const NONE: readonly never[] = [];
+
+/** The policies of this agent, in the order in which they are applied. */
+export class Arrivals {
+  readonly #policies: readonly ArrivalPolicy[];
+
+  constructor(policies: readonly ArrivalPolicy[]) {
+    this.#policies = policies;
+  }
+
+  /** Whether any policy selects the service. If not, the other methods need not be called. */
+  selects(service: ServiceKey): boolean {
+    for (const policy of this.#policies) if (policy.selects(service)) return true;
+    return false;
+  }
+
+  judge(arrival: Arrival, now: Millis): GrapevineError | undefined {
+    for (const policy of this.#policies) {
+      for (const addressed of arrival.addressed ?? NONE) {
+        if (!applies(policy, addressed)) continue;
+        const refusal = policy.judge(asAddressed(arrival, addressed), now);
+        if (refusal !== undefined) return refusal;
+      }
+      const refusal = policy.selects(arrival.service) ? policy.judge(arrival, now) : undefined;
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  }
+
+  /** Returns the pacer with the lowest rate. */
+  pacerOf({ service, addressed = NONE }: Arrival): Pacer | undefined {
+    let slowest: Pacer | undefined;
+    for (const policy of this.#policies) {
+      if (policy.pacerOf === undefined) continue;
+      slowest = slower(slowest, policy.pacerOf(service));
+      for (const each of addressed) {
+        if (applies(policy, each)) slowest = slower(slowest, policy.pacerOf(each.service));
+      }
+    }
+    return slowest;
+  }
+
+  reconsider(arrival: Arrival): GrapevineError | undefined {
+    for (const policy of this.#policies) {
+      const others = (arrival.addressed ?? NONE).filter((each) => applies(policy, each));
+      for (const each of [...others.map((other) => asAddressed(arrival, other)), arrival]) {
+        const refusal = policy.reconsider?.(each);
+        if (refusal !== undefined) return refusal;
+      }
+    }
+    return undefined;
+  }
+
+  onAnswered(attempt: ServedAttempt, now: Millis): void {
+    for (const policy of this.#policies) policy.onAnswered?.(attempt, now);
+  }
+
+  onEnd(attempt: ServedAttempt, now: Millis): void {
+    for (const policy of this.#policies) policy.onEnd?.(attempt, now);
+  }
+}
+
+function applies(policy: ArrivalPolicy, addressed: Addressed): boolean {
+  return policy.follows?.(addressed) === true && policy.selects(addressed.service);
+}
+
+/** The attempt as the caller made it. */
+function asAddressed(arrival: Arrival, { service, path }: Addressed): Arrival {
+  const { instance, port, peer, caller, head } = arrival;
+  const sent =
+    path === "" ? head : { kind: head.kind, method: head.method, path, field: head.field };
+  return { service, instance, port, peer, caller, head: sent };
+}
+
+function slower(one: Pacer | undefined, other: Pacer | undefined): Pacer | undefined {
+  return one === undefined || (other !== undefined && other.rate < one.rate) ? other : one;
+}

@@ -1,0 +1,306 @@
+/**
+ * Serves requests from peers, and from this node's own router, at the instances registered here.
+ * Requests to destinations outside the mesh take the same path, but are only accepted from this
+ * node.
+ */
+
+import { readText, writeText } from "../bytes/arena.ts";
+import { GrapevineError } from "../errors.ts";
+import { section } from "../http/field-lines.ts";
+import { head } from "../http/head.ts";
+import { meshHostOf } from "../names.ts";
+import type { Timer } from "../seams.ts";
+import { FLAG_TUNNEL } from "../stream/frames.ts";
+import {
+  extensionOf,
+  type Opening,
+  openingName,
+  readLeaving,
+  readOpening,
+  requestStart,
+  wantedBy,
+} from "../stream/opening.ts";
+import type { OpeningExtension } from "../stream/opening-extension.ts";
+import type { Stream } from "../stream/stream.ts";
+import type { Millis, NodeId } from "../types.ts";
+import type { LocalInstance } from "../view.ts";
+import { ARRIVED_CONNECTION, ARRIVED_REQUEST, readArrivedRequest } from "./arrived-head.ts";
+import type { Entrance } from "./gate.ts";
+import { Http2Pool } from "./http2-pool.ts";
+import { InstancePool, type PoolOptions } from "./instance-pool.ts";
+import type { OpenConnection } from "./open-connections.ts";
+import { ServedRequest } from "./served-request.ts";
+import type { Visit } from "./visit.ts";
+
+export interface ServingOptions<Instance extends LocalInstance, Target>
+  extends PoolOptions<Target> {
+  readonly self: NodeId;
+  readonly gate: Entrance<Instance>;
+  /**
+   * Returns where the instance serves a service port, or why it accepts no requests. `client`: the
+   * address of the client, where the instance is a server outside the mesh.
+   */
+  readonly targetOf: (
+    instance: Instance,
+    port: number,
+    kind: "http" | "tcp",
+    client: string | undefined,
+  ) => Target | GrapevineError;
+  /** Returns the target for a server outside the mesh. `remote`: the address of the client. */
+  readonly outside: (host: string, port: number, remote: string) => Target;
+  /** Whether the instance speaks HTTP/2 there although it is registered as "http". */
+  readonly speaksHttp2: (instance: Instance, port: number) => boolean;
+}
+
+/** Not gRPC-Web, which is made for HTTP/1.1. */
+const GRPC = /^content-type: *application\/grpc *[\r+;]/im;
+/** Requests to servers outside the mesh are not counted. */
+const OUTSIDE_VISIT: Visit = { answered: () => 0, end() {} };
+/** The destination of the attempt that is being accepted. */
+interface Place<Instance, Target> {
+  /** Undefined outside the mesh. */
+  instance: Instance | undefined;
+  port: number;
+  caller: string;
+  /** The caller's identity is not revealed to servers outside the mesh. */
+  isOutside: boolean;
+  target: Target;
+  isHttp2: boolean;
+}
+
+const SWEEP_MS_LONGEST = 1_000;
+const SWEEP_MS_SHORTEST = 10;
+
+export class Serving<Instance extends LocalInstance, Target> {
+  readonly #options: ServingOptions<Instance, Target>;
+  readonly #pools = new Map<string, InstancePool<Target>>();
+  readonly #http2Pools = new Map<string, Http2Pool<Target>>();
+  #place: Place<Instance, Target> | undefined;
+  #sweeper: Timer | undefined;
+  #isClosed = false;
+
+  constructor(options: ServingOptions<Instance, Target>) {
+    this.#options = options;
+  }
+
+  accept(stream: Stream, word: number, at: number, end: number): void {
+    const start = requestStart(at, end);
+    const isTunnel = (word & FLAG_TUNNEL) !== 0;
+    if (start < 0 || (isTunnel && start < end)) {
+      stream.reset(new GrapevineError("bad_request", "a malformed opening"));
+      return;
+    }
+    const opening = readOpening(at, start);
+    const extension = extensionOf(opening);
+    if (opening.name === "" && extension.pin !== "") {
+      this.#endPin(stream, extension);
+      return;
+    }
+    const hasDeadline = opening.deadlineLeftMs !== undefined;
+    const place = this.#find(stream.carrier.peer, isTunnel, opening);
+    const body =
+      isTunnel || place instanceof GrapevineError
+        ? start
+        : readArrivedRequest(word, start, end, place.isOutside ? "" : place.caller);
+    const error = place instanceof GrapevineError ? place : body;
+    if (place instanceof GrapevineError || body instanceof GrapevineError) {
+      stream.reset(error as GrapevineError);
+      return;
+    }
+    const visit = this.#admit(stream.carrier.peer, isTunnel, place, extension);
+    if (visit instanceof GrapevineError) {
+      stream.reset(visit);
+      return;
+    }
+    stream.pacer = visit.pacer;
+    if (!isTunnel && (place.isHttp2 || isGrpc())) {
+      if (head.authority === head.authorityEnd) supplyAuthority(place.instance);
+      this.#http2PoolOf(place.target).start(
+        stream,
+        word,
+        body,
+        end,
+        visit,
+        hasDeadline || head.isGrpc,
+      );
+    } else {
+      const served = this.#openServed(stream, word, place, visit, extension);
+      served.isPatient = hasDeadline;
+      const stop = served.encode(word, body, end);
+      if (stop instanceof GrapevineError) served.fail(stop);
+      else this.#poolOf(place.target).start(served, stop);
+    }
+  }
+
+  #openServed(
+    stream: Stream,
+    word: number,
+    place: Place<Instance, Target>,
+    visit: Visit,
+    extension: OpeningExtension,
+  ): ServedRequest {
+    const isTunnel = (word & FLAG_TUNNEL) !== 0;
+    const isOutside = place.instance === undefined;
+    const staysOpen = isTunnel || head.upgrade !== 0;
+    const connection = staysOpen
+      ? this.#follow(stream.carrier.peer, place, visit, isTunnel, extension)
+      : undefined;
+    const { clock } = this.#options;
+    const served = ServedRequest.open(stream, word, clock, connection ?? visit, isOutside);
+    served.owner = ownerOf(stream, extension);
+    served.isTlsOnly = isTunnel && !place.isOutside && place.instance?.protocol !== "tcp";
+    if (connection !== undefined) connection.abort = served.abort.bind(served);
+    return served;
+  }
+
+  /** The client connection that the pin names has ended, and its logins must end with it. */
+  #endPin(stream: Stream, extension: OpeningExtension): void {
+    const owner = ownerOf(stream, extension);
+    for (const pool of this.#pools.values()) pool.disown(owner);
+    stream.reset(new GrapevineError("canceled", "the connections of the client are closed"));
+  }
+
+  /**
+   * A TCP connection or WebSocket has no next request that changed policies could refuse, so they
+   * close it instead.
+   */
+  #follow(
+    peer: NodeId,
+    { instance, port, caller }: Place<Instance, Target>,
+    visit: Visit,
+    isTunnel: boolean,
+    { addressed }: OpeningExtension,
+  ): OpenConnection | undefined {
+    if (instance === undefined) return undefined;
+    const { service, id } = instance;
+    const { kind, method, path } = isTunnel ? ARRIVED_CONNECTION : ARRIVED_REQUEST;
+    // A copy, because the head is gone by then.
+    const kept = { kind, method, path, field: () => undefined };
+    const arrival = { service, instance: id, port, peer, caller, head: kept, addressed };
+    return this.#options.gate.connections.add(arrival, visit);
+  }
+
+  /** Connections by target, for diagnostics and tests. */
+  snapshot(): { readonly target: string; readonly active: number; readonly idle: number }[] {
+    return this.#all.map((pool) => ({ target: pool.name, ...pool.counts }));
+  }
+
+  /** Fails requests in flight as "draining" and closes all connections. */
+  close(): void {
+    this.#isClosed = true;
+    for (const pool of this.#all) pool.close();
+    this.#sweeper?.cancel();
+  }
+
+  #find(
+    peer: NodeId,
+    isTunnel: boolean,
+    opening: Opening,
+  ): Place<Instance, Target> | GrapevineError {
+    const { self, gate, targetOf, outside, speaksHttp2 } = this.#options;
+    const { name, port } = opening;
+    if (this.#isClosed) return new GrapevineError("draining", "the agent is stopping");
+    const leaving = peer === self ? readLeaving(name) : undefined;
+    if (leaving !== undefined && !leaving.place.includes("/")) {
+      const target = outside(leaving.place, port, leaving.client);
+      return { instance: undefined, port, caller: "", isOutside: true, target, isHttp2: false };
+    }
+    const client = leaving?.client;
+    if (leaving !== undefined) {
+      opening.name = openingName(leaving.place, leaving.workload, undefined);
+    }
+    const kind = isTunnel ? "tcp" : "http";
+    const wanted = wantedBy(opening);
+    const instance = gate.find(peer, wanted, kind);
+    if (instance instanceof GrapevineError) return instance;
+    const target = targetOf(instance, port, kind, client);
+    if (target instanceof GrapevineError) return target;
+    const { protocol } = instance;
+    const isHttp2 = protocol === "h2c" || protocol === "grpc" || speaksHttp2(instance, port);
+    const caller = gate.callerOf(peer, wanted.workload);
+    const isOutside = client !== undefined;
+    this.#place ??= { instance, port, caller, isOutside, target, isHttp2 };
+    const place = this.#place;
+    place.instance = instance;
+    place.port = port;
+    place.caller = caller;
+    place.isOutside = isOutside;
+    place.target = target;
+    place.isHttp2 = isHttp2;
+    return place;
+  }
+
+  #admit(
+    peer: NodeId,
+    isTunnel: boolean,
+    { instance, port, caller }: Place<Instance, Target>,
+    { addressed }: OpeningExtension,
+  ): Visit | GrapevineError {
+    if (instance === undefined) return OUTSIDE_VISIT;
+    const arrived = isTunnel ? ARRIVED_CONNECTION : ARRIVED_REQUEST;
+    return this.#options.gate.admit(peer, instance, port, arrived, caller, addressed);
+  }
+
+  #poolOf(target: Target): InstancePool<Target> {
+    const key = this.#options.dialer.keyOf(target);
+    return this.#pools.get(key) ?? this.#openPool(key, target);
+  }
+
+  #openPool(key: string, target: Target): InstancePool<Target> {
+    const pool = new InstancePool(target, this.#options);
+    this.#pools.set(key, pool);
+    this.#watch();
+    return pool;
+  }
+
+  #http2PoolOf(target: Target): Http2Pool<Target> {
+    const key = this.#options.dialer.keyOf(target);
+    const known = this.#http2Pools.get(key);
+    if (known !== undefined) return known;
+    const pool = new Http2Pool(target, this.#options);
+    this.#http2Pools.set(key, pool);
+    this.#watch();
+    return pool;
+  }
+
+  get #all() {
+    return [...this.#pools.values(), ...this.#http2Pools.values()];
+  }
+
+  #watch(): void {
+    if (this.#sweeper !== undefined) return;
+    const { clock, limits } = this.#options;
+    const shortest = Math.min(limits.connectTimeoutMs, limits.responseHeadIdleMs, limits.idleMs);
+    const pauseMs = Math.max(SWEEP_MS_SHORTEST, Math.min(SWEEP_MS_LONGEST, shortest / 4));
+    this.#sweeper = clock.at((clock.now() + pauseMs) as Millis, () => {
+      this.#sweeper = undefined;
+      const now = clock.now();
+      for (const pools of [this.#pools, this.#http2Pools]) {
+        for (const [key, pool] of pools) {
+          pool.sweep(now);
+          // Not as soon as it is empty: a request may be about to open another connection.
+          if (pool.isEmpty) pools.delete(key);
+        }
+      }
+      if (this.#all.length > 0) this.#watch();
+    });
+  }
+}
+
+/** Includes the peer, so that no agent can use the logins of another one's clients. */
+function ownerOf({ carrier }: Stream, { pin }: OpeningExtension): string {
+  return pin === "" ? "" : `${carrier.peer} ${pin}`;
+}
+
+/** HTTP/1.0 needs no host, but HTTP/2 servers reset a request whose :authority is empty. */
+function supplyAuthority(instance: LocalInstance | undefined): void {
+  if (instance === undefined) return;
+  const host = meshHostOf({ service: instance.service, instance: undefined });
+  head.authority = head.end;
+  head.authorityEnd = writeText(host, head.end);
+}
+
+/** Whether only HTTP/2 can carry the request in SCRATCH. */
+function isGrpc(): boolean {
+  return head.isGrpc && GRPC.test(readText(section.start, head.end));
+}

@@ -1,0 +1,64 @@
+/** The interface between a listener and its connections. */
+import type { RequestErrorCode } from "../errors.ts";
+import type { RequestHead } from "../http/message.ts";
+import { NO_FIELDS } from "../http/syntax.ts";
+import type { ProxyUser } from "../router/front.ts";
+import type { ServiceKey, ServiceProtocol } from "../types.ts";
+import type { ListenerMode } from "./destination.ts";
+
+export interface ConnectionLimits {
+  /** From the first byte of a request to the end of its head. */
+  readonly headTimeoutMs: number;
+  /** Between requests. */
+  readonly idleTimeoutMs: number;
+  /** After the client has half-closed the connection, while its response makes no progress. */
+  readonly halfCloseGraceMs: number;
+}
+
+export const CONNECTION_LIMITS: ConnectionLimits = {
+  headTimeoutMs: 10_000,
+  idleTimeoutMs: 75_000,
+  halfCloseGraceMs: 1_000,
+};
+
+/** Shared by all connections of a listener. */
+export interface ClientContext {
+  readonly mode: ListenerMode;
+  readonly name: string;
+  readonly limits: ConnectionLimits;
+  readonly isDraining: boolean;
+  /** Each response is the last on its connection. */
+  readonly isRetiring: boolean;
+  protocolOf(service: ServiceKey): ServiceProtocol | undefined;
+  /** Returns the user that this Proxy-Authorization value names. */
+  userOf(authorization: string): ProxyUser | undefined;
+  /** Whether the address is that of this listener. */
+  isOwnAddress(host: string, port: number): boolean;
+  onClientFault(remote: string, code: RequestErrorCode, message: string): void;
+  onClosed(connection: ListenedConnection): void;
+  /** Runs the callback once, at the end of the event-loop turn. */
+  flushSoon(callback: () => void): void;
+}
+
+/** A connection, as seen by its listener. */
+export interface ListenedConnection {
+  /** The listener is stopping: closes the connection once it is idle. */
+  drain(): void;
+  destroy(): void;
+  /** Called about once a second to enforce deadlines. */
+  onSweep(now: number): void;
+}
+
+/** The head of a request that consists of raw bytes in both directions. */
+export function tunnelHead(authority: string): RequestHead {
+  return {
+    kind: "tcp",
+    method: "CONNECT",
+    path: "",
+    authority,
+    headers: NO_FIELDS,
+    body: "chunked",
+    upgrade: undefined,
+    expectContinue: false,
+  };
+}

@@ -1,0 +1,154 @@
+/**
+ * The response to a client's request, framed for the client's HTTP version. A failure before the
+ * head becomes an error response. After the head, it can only be signalled by breaking the
+ * connection, so that the client never takes part of a body for the whole.
+ */
+
+import { endLine, literal, SCRATCH, writeLiteral, writeText } from "../bytes/arena.ts";
+import { Spares } from "../collections/spares.ts";
+import type { GrapevineError } from "../errors.ts";
+import { isWorthInforming } from "../http/answer-framing.ts";
+import { BODY_CHUNKED, BODY_NONE, BODY_SIZED, BODY_UNTIL_CLOSE } from "../http/body.ts";
+import { type Asked, encodeFailure } from "../http/failure.ts";
+import { removeFields } from "../http/field-lines.ts";
+import { head, REFUSED } from "../http/head.ts";
+import type { RequestHead } from "../http/message.ts";
+import type { Conn } from "../sockets.ts";
+import { BodyWriter } from "../stream/body-writer.ts";
+import { FLAG_END, FLAG_UNSIZED } from "../stream/frames.ts";
+
+const CHUNKED = literal("Transfer-Encoding: chunked\r\n");
+const NO_LENGTH = literal("Content-Length: 0\r\n");
+const CLOSE = literal("Connection: close\r\n");
+const KEEP_ALIVE = literal("Connection: keep-alive\r\n");
+const UPGRADE = literal("Connection: Upgrade\r\n");
+const REQUEST_ID = literal("grapevine-request-id: ");
+
+/** Writes the field by which a client finds the record of its request. Returns the offset after its line. */
+export function writeRequestId(id: string | undefined, to: number): number {
+  return endLine(writeText(id ?? "", writeLiteral(REQUEST_ID, to)));
+}
+
+const spares = new Spares<Reply>();
+
+export class Reply implements Asked {
+  /** Undefined if the request never reached the router. */
+  requestId: string | undefined;
+  /** The connection closes after this response. */
+  isLast = false;
+  isHead = false;
+  isOld = false;
+  /** The client waits for a 100 before it sends the body. */
+  awaitsBody = false;
+  hasHead = false;
+  isKeptAlive = false;
+  #conn!: Conn;
+  /** The protocol that the client has asked for. */
+  #upgrade = "";
+  readonly #body = new BodyWriter();
+
+  /** `judged`: the parsed head of the request. */
+  static open(conn: Conn, request: RequestHead, judged: typeof head): Reply {
+    const reply = spares.take() ?? new Reply();
+    reply.requestId = undefined;
+    // After a CONNECT that failed, further input is meant for the tunnel.
+    reply.isLast = !judged.isKeptAlive || request.method === "CONNECT";
+    reply.isHead = request.method === "HEAD";
+    reply.isOld = judged.isOld;
+    reply.awaitsBody = request.expectContinue;
+    reply.hasHead = reply.isKeptAlive = false;
+    reply.#conn = conn;
+    reply.#upgrade = request.upgrade ?? "";
+    reply.#body.begin(BODY_NONE, 0);
+    return reply;
+  }
+
+  /** The response is complete, and another one may use this object. */
+  release(): void {
+    this.#conn = undefined as never;
+    spares.give(this);
+  }
+
+  /** The body ends with the connection. */
+  get isUntilClose(): boolean {
+    return this.#body.kind === BODY_UNTIL_CLOSE;
+  }
+
+  /** Forwards the 1xx head in SCRATCH. */
+  inform(): void {
+    if (this.isOld || !isWorthInforming(this.#conn)) return;
+    if (head.status === 100) this.awaitsBody = false;
+    this.#write(endLine(head.end));
+  }
+
+  /**
+   * Forwards the head in SCRATCH and the beginning of the body. Returns false if the body does not
+   * match the head.
+   */
+  begin(word: number, at: number, end: number, mayKeepAlive: boolean): boolean {
+    this.hasHead = true;
+    this.isKeptAlive = mayKeepAlive;
+    let to = this.#frame(word);
+    if (head.upgrade !== 0) to = writeLiteral(UPGRADE, to);
+    if (!this.isKeptAlive) to = writeLiteral(CLOSE, to);
+    else if (this.isOld) to = writeLiteral(KEEP_ALIVE, to);
+    const bodyStart = this.#endHead(to);
+    const stop = this.#body.append(word, at, end, bodyStart);
+    this.#write(stop === REFUSED ? bodyStart : stop);
+    return stop !== REFUSED;
+  }
+
+  /** Forwards the 101 in SCRATCH. */
+  switchProtocols(): void {
+    this.hasHead = true;
+    const named =
+      head.upgrade === 0 ? writeText(`Upgrade: ${this.#upgrade}\r\n`, head.end) : head.end;
+    this.#write(this.#endHead(writeLiteral(UPGRADE, named)));
+  }
+
+  /** Returns false if the body does not match the head. */
+  goOn(word: number, at: number, end: number): boolean {
+    return this.#body.write(this.#conn, word, at, end);
+  }
+
+  /** Sends an error response. Only before a head was sent. */
+  fail(error: GrapevineError, mayKeepAlive: boolean): void {
+    this.hasHead = true;
+    this.isKeptAlive = mayKeepAlive;
+    this.#write(writeText(encodeFailure(error, this, this.requestId, mayKeepAlive), SCRATCH));
+  }
+
+  /** Adds the fields that frame the body. */
+  #frame(word: number): number {
+    const { status, length, end } = head;
+    if (this.isHead || status === 204 || status === 304) {
+      this.#body.begin(BODY_NONE, 0);
+      return end;
+    }
+    // HTTP/2 allows trailers after a body of known length; in HTTP/1.1, they need chunks.
+    if (head.announcesTrailers && length >= 0 && (word & FLAG_END) === 0 && !this.isOld) {
+      removeFields(["content-length"]);
+      this.#body.begin(BODY_CHUNKED, length, true);
+      return writeLiteral(CHUNKED, head.end);
+    }
+    if ((word & FLAG_UNSIZED) === 0) {
+      this.#body.begin(BODY_SIZED, Math.max(0, length));
+      return length < 0 ? writeLiteral(NO_LENGTH, end) : end;
+    }
+    if (!this.isOld) {
+      this.#body.begin(BODY_CHUNKED, 0);
+      return writeLiteral(CHUNKED, end);
+    }
+    this.#body.begin(BODY_UNTIL_CLOSE, 0);
+    this.isKeptAlive = false;
+    return end;
+  }
+
+  #endHead(to: number): number {
+    return endLine(writeRequestId(this.requestId, to));
+  }
+
+  #write(end: number): void {
+    this.#conn.write(SCRATCH, end - SCRATCH);
+  }
+}

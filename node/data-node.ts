@@ -1,0 +1,224 @@
+/**
+ * The data path of a node: its links, the requests of its host's applications, and the gate in front of its
+ * instances. It reads the newest view and the policies in force, and knows nothing else of the control loop:
+ * an agent may run several of them, each in a thread of its own.
+ */
+import { isHandoverMessage } from "../core/actors/handover/messages.ts";
+import { Arrivals } from "../core/inbound/arrival.ts";
+import { type Entrance, Gate } from "../core/inbound/gate.ts";
+import type { LinkConfig } from "../core/link/config.ts";
+import { Links } from "../core/link/links.ts";
+import type { OnCall } from "../core/link/mux-owner.ts";
+import { DEFAULT_NAMESPACE } from "../core/names.ts";
+import type { PolicyDocument } from "../core/policy.ts";
+import { CallChains } from "../core/router/call-chains.ts";
+import type { RoutingPolicies } from "../core/router/policy.ts";
+import { Requests } from "../core/router/requests.ts";
+import { Services } from "../core/router/services.ts";
+import type { Clock, LinkTransport, Random } from "../core/seams.ts";
+import type { AcceptStream } from "../core/stream/carrier.ts";
+import { Loopback } from "../core/stream/loopback.ts";
+import { Callers } from "../core/trust/callers.ts";
+import type { NodeId, ServiceKey } from "../core/types.ts";
+import type { LocalInstance, MeshView } from "../core/view.ts";
+import { AccessControl } from "../policies/access/access-control.ts";
+import { CompiledRouting } from "../policies/routes/routing.ts";
+import { createRoutingPolicies } from "../policies/routing.ts";
+import { SettingsTable } from "../policies/services/settings.ts";
+import type { NodeListener, NodeSettings } from "./contract.ts";
+import { InFlight } from "./in-flight.ts";
+import { Protection, type ProtectionOptions } from "./protection.ts";
+
+export interface DataNodeOptions<Instance extends LocalInstance>
+  extends Pick<ProtectionOptions, "exchange" | "shared"> {
+  readonly settings: DataNodeSettings;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly links: LinkTransport;
+  readonly linkConfig?: Partial<LinkConfig> | undefined;
+  readonly flushSoon: (callback: () => void) => void;
+  readonly view: () => MeshView;
+  readonly findInstance: (service: ServiceKey, id: string) => Instance | undefined;
+  readonly serve: (gate: Entrance<Instance>) => AcceptStream;
+  readonly policies?: ((random: Random) => RoutingPolicies) | undefined;
+  /** Answers calls from peers. */
+  readonly onCall: OnCall;
+  /** The certificate of a peer without a link to this data path, if another one has a link to it. */
+  readonly certificateOf?: ((peer: NodeId) => Uint8Array | undefined) | undefined;
+  readonly listener: DataListener;
+}
+
+export type DataNodeSettings = Pick<
+  NodeSettings,
+  "self" | "certificate" | "egress" | "namespace" | "sampledShare" | "propagation"
+>;
+
+export interface DataListener
+  extends Pick<
+    NodeListener,
+    "onLinkEvent" | "onRecord" | "onAccess" | "onForeignClaim" | "onBreaker"
+  > {
+  /** An AccessPolicy has admitted this caller for the first time. */
+  onCaller?(service: ServiceKey, caller: string): void;
+}
+
+export class DataNode<Instance extends LocalInstance> {
+  /** What listeners hand their requests to. */
+  readonly requests: Requests;
+  readonly links: Links;
+  /** Counts and bounds what peers and this node itself send to its instances. */
+  readonly gate: Gate<Instance>;
+  /** At each instance, in all threads. */
+  readonly inFlight: InFlight<Instance>;
+  readonly access: AccessControl;
+  /** Access, rate limits, admission: policies judge in this order. */
+  readonly arrivals: Arrivals;
+  readonly callers: Callers;
+  readonly services: Services;
+  readonly routingPolicies: RoutingPolicies;
+  /** Limits, admission and injected faults. */
+  readonly protection: Protection;
+  /** Of this node; replaced when it is renewed. */
+  certificate: Uint8Array;
+  readonly #splits: Random;
+  readonly #chains: CallChains;
+  #routing: CompiledRouting;
+  #serviceSettings = new SettingsTable([]);
+  #isInboundIdle = false;
+
+  constructor(options: DataNodeOptions<Instance>) {
+    const { settings, clock, random, listener } = options;
+    const { self } = settings;
+    this.certificate = settings.certificate;
+    this.#chains = new CallChains(options.shared);
+    this.#splits = random.fork("splits");
+    this.#routing = new CompiledRouting([], this.#splits);
+    this.access = new AccessControl(
+      (report) => listener.onAccess?.(report),
+      (service, caller) => listener.onCaller?.(service, caller),
+    );
+    this.callers = new Callers(
+      (peer) => {
+        if (peer === self) return this.certificate;
+        return this.links.certificateOf(peer) ?? options.certificateOf?.(peer);
+      },
+      (peer, workload) => listener.onForeignClaim?.(peer, workload),
+    );
+    this.protection = this.#createProtection(options);
+    const { limits, admission } = this.protection;
+    this.arrivals = new Arrivals([this.access, limits, admission]);
+    this.gate = new Gate<Instance>({
+      arrivals: this.arrivals,
+      chains: this.#chains,
+      callerOf: (peer, workload) => this.callers.identify(peer, workload),
+      self,
+      clock,
+      find: options.findInstance,
+      onIdle: () => {
+        this.#isInboundIdle = true;
+      },
+    });
+    this.inFlight = new InFlight(this.gate, options.shared, (service) => limits.selects(service));
+    const acceptStream = options.serve(this.gate);
+    this.links = new Links({
+      self,
+      clock,
+      random: random.fork("links"),
+      transport: options.links,
+      flushSoon: options.flushSoon,
+      ...(options.linkConfig === undefined ? {} : { config: options.linkConfig }),
+      acceptStream,
+      onCall: options.onCall,
+      shared: options.shared,
+      // Without a reply, a host may start an actor that is still running elsewhere.
+      isVital: isHandoverMessage,
+      report: (event) => listener.onLinkEvent(event),
+    });
+    const createPolicies = options.policies ?? createRoutingPolicies;
+    this.routingPolicies = createPolicies(random.fork("policies"), options.shared);
+    this.services = new Services(
+      this.routingPolicies,
+      (instance, state) => listener.onBreaker?.(instance, state),
+      (service, parent) => this.#serviceSettings.find(service, parent),
+    );
+    this.requests = this.#createRequests(options, acceptStream);
+  }
+
+  /** The current routes; a request keeps those with which it started. */
+  get routing(): CompiledRouting {
+    return this.#routing;
+  }
+
+  /** The current settings of all services. */
+  get serviceSettings(): SettingsTable {
+    return this.#serviceSettings;
+  }
+
+  /** After `gate.drain`: no request from a peer is in progress, and the responses have arrived there. */
+  get isInboundIdle(): boolean {
+    return this.#isInboundIdle && this.links.confirmDelivery();
+  }
+
+  /** Enforces these policies from now on. */
+  compile(documents: readonly PolicyDocument[]): void {
+    this.#routing = new CompiledRouting(documents, this.#splits, this.#routing);
+    this.#serviceSettings = new SettingsTable(documents, this.#serviceSettings);
+    this.services.reconfigure(this.#serviceSettings.hasKeys);
+    this.access.update(documents);
+    this.protection.compile(documents);
+    this.gate.connections.reconsider(this.arrivals);
+  }
+
+  #createProtection(options: DataNodeOptions<Instance>): Protection {
+    const {
+      settings: { self },
+      clock,
+      random,
+      view,
+    } = options;
+    return new Protection({
+      self,
+      clock,
+      random,
+      flushSoon: options.flushSoon,
+      view,
+      exchange: options.exchange,
+      shared: options.shared,
+      inFlightAt: (service, id) => this.inFlight.at(service, id),
+      inFlightThrough: (service) => this.inFlight.through(service),
+      admissionOf: (service, parent) => this.#serviceSettings.find(service, parent).admission,
+      backendsOf: (service) => this.#routing.backendsOf(service),
+      isExternal: (service) => this.#routing.externalHosts.get(service) !== undefined,
+    });
+  }
+
+  #createRequests(
+    { settings, clock, random, flushSoon, view, listener: { onRecord } }: DataNodeOptions<Instance>,
+    acceptStream: AcceptStream,
+  ): Requests {
+    const { self, egress, sampledShare = 1, namespace = DEFAULT_NAMESPACE } = settings;
+    const loopback = new Loopback(self, flushSoon, acceptStream);
+    return new Requests({
+      self,
+      clock,
+      random: random.fork("requests"),
+      policies: this.routingPolicies,
+      callerOf: (workload) => this.callers.identify(self, workload),
+      services: this.services,
+      view,
+      routing: () => this.#routing,
+      namespace,
+      egress,
+      sampledShare,
+      propagation: settings.propagation,
+      carrierTo: (peer, waiter) => {
+        if (peer === self) return loopback;
+        return this.links.carrierTo(peer, view().members.get(peer)?.link ?? "", waiter);
+      },
+      chains: this.#chains,
+      faultAt: (instance, parent) => this.protection.faults.faultAt(instance, parent),
+      stopWaiting: (peer, waiter) => this.links.stopWaiting(peer, waiter),
+      onRecord,
+    });
+  }
+}

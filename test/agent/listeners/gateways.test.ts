@@ -1,0 +1,99 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import * as https from "node:https";
+import * as net from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, afterEach, beforeEach, expect, it, vi } from "vitest";
+import { Gateways } from "../../../agent/listeners/gateways.ts";
+import { sealSecret } from "../../../agent/policies/secrets.ts";
+import { Log } from "../../../agent/telemetry/log.ts";
+import type { PolicyDocument } from "../../../core/policy.ts";
+import { developmentIdentity } from "../../../transport/identity/node-identity.ts";
+import { EXAMPLE_CERT, EXAMPLE_KEY } from "../../integration/example-certificate.ts";
+import { freePort } from "../../integration/fleet.ts";
+import { gatewayWith, listener, object } from "../../policies/gateways/fixture.ts";
+import { AUTHORITY } from "../../transport/http/renewed-authority.ts";
+import { Rig } from "../../transport/http/rig.ts";
+import { meshView } from "../views.ts";
+
+const dataDir = mkdtempSync(join(tmpdir(), "grapevine-gateways-"));
+const { identity } = developmentIdentity({ dataDir, name: "edge" });
+
+let rig: Rig;
+let gateways: Gateways;
+let documents: readonly PolicyDocument[];
+let port: number;
+
+beforeEach(async () => {
+  rig = new Rig();
+  port = await freePort();
+  const sink = { write: () => {}, flush: async () => undefined };
+  const parts = {
+    config: { labels: { gateway: "true" }, bind: { host: "127.0.0.1" } },
+    trust: { identity },
+    claimPorts: async () => {},
+    log: new Log({ level: "info", sink, readable: false }),
+    policies: { enforced: () => documents, documents: () => documents },
+    front: {
+      requests: rig.path.requests,
+      opened: Promise.resolve(),
+      isOwn: () => false,
+      view: () => meshView({}),
+    },
+  };
+  gateways = new Gateways(parts as unknown as ConstructorParameters<typeof Gateways>[0]);
+});
+afterEach(async () => {
+  vi.restoreAllMocks();
+  await gateways.close();
+  await rig.close();
+});
+afterAll(() => rmSync(dataDir, { recursive: true, force: true }));
+
+/** An HTTPS port without routes, for clients with a certificate from this authority. */
+function checking(authority: string): readonly PolicyDocument[] {
+  const stringData = { "tls.crt": EXAMPLE_CERT, "tls.key": EXAMPLE_KEY };
+  const caCertificateRefs = [{ kind: "ConfigMap", group: "", name: "clients" }];
+  const tls = { frontend: { default: { validation: { caCertificateRefs } } } };
+  const certificateRefs = [{ name: "cert" }];
+  return [
+    object("Secret", "cert", {}, sealSecret({ stringData }, [identity.id])),
+    object("ConfigMap", "clients", {}, { data: { "ca.crt": authority } }),
+    gatewayWith({ tls }, [listener("web", { port, protocol: "HTTPS", tls: { certificateRefs } })]),
+  ];
+}
+
+/** The status of the response to a client whose certificate is its own authority. */
+function ask(agent: https.Agent | false = false): Promise<number | undefined> {
+  const client = { cert: EXAMPLE_CERT, key: EXAMPLE_KEY, rejectUnauthorized: false, agent };
+  return new Promise((resolve, reject) => {
+    const request = https.get({ host: "127.0.0.1", port, ...client }, (response) => {
+      response.resume().on("end", () => resolve(response.statusCode));
+    });
+    request.on("error", reject);
+  });
+}
+
+it("replaces the authority of clients without closing the port", async () => {
+  documents = checking(EXAMPLE_CERT);
+  await gateways.update();
+  expect(await ask()).toBe(404);
+  const closed = vi.spyOn(net.Server.prototype, "close");
+  documents = checking(AUTHORITY);
+  await gateways.update();
+  await expect(ask()).rejects.toThrow();
+  expect(closed).not.toHaveBeenCalled();
+});
+
+it("has clients connect again when their authority is replaced", async () => {
+  const agent = new https.Agent({ keepAlive: true, maxSockets: 1 });
+  documents = checking(EXAMPLE_CERT);
+  await gateways.update();
+  expect(await ask(agent)).toBe(404);
+  const [socket] = Object.values(agent.freeSockets).flatMap((sockets) => sockets ?? []);
+  documents = checking(AUTHORITY);
+  await gateways.update();
+  await new Promise((resolve) => socket?.once("close", resolve));
+  await expect(ask(agent)).rejects.toThrow();
+  agent.destroy();
+});

@@ -1,0 +1,10 @@
+import { expect, it } from "vitest";
+import { Spares } from "../../../core/collections/spares.ts";
+
+it("returns the newest object first, and keeps only some of a burst", () => {
+  const pool = new Spares<{ id: number }>();
+  for (let id = 0; id < 1_000; id += 1) pool.give({ id });
+  const ids = [];
+  for (let item = pool.take(); item !== undefined; item = pool.take()) ids.push(item.id);
+  expect([ids.length, ids[0], ids.at(-1)]).toEqual([512, 511, 0]);
+});
