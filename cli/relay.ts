@@ -7,8 +7,8 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, isIP, type Socket } from "node:net";
 import { unescape as unescapeUrl } from "node:querystring";
 import { connect as connectTls, TLSSocket } from "node:tls";
-import { RELAY_AUTHORITY } from "../core/http/destination.ts";
 import { isMeshHost } from "../core/names.ts";
+import { RELAY_AUTHORITY } from "../core/outbound/destination.ts";
 import { copyBody, type ProxyRequest, parseProxyRequest, readHead } from "./relay-requests.ts";
 import { isOwnClient } from "./socket-owner.ts";
 

@@ -4,8 +4,8 @@
  * an agent may run several of them, each in a thread of its own.
  */
 import { isHandoverMessage } from "../core/actors/handover/messages.ts";
-import { Arrivals } from "../core/inbound/arrival.ts";
 import { type Entrance, Gate } from "../core/inbound/gate.ts";
+import { InboundPolicies } from "../core/inbound/inbound-policy.ts";
 import type { LinkConfig } from "../core/link/config.ts";
 import { Links } from "../core/link/links.ts";
 import type { OnCall } from "../core/link/mux-owner.ts";
@@ -71,8 +71,8 @@ export class DataNode<Instance extends LocalInstance> {
   /** At each instance, in all threads. */
   readonly inFlight: InFlight<Instance>;
   readonly access: AccessControl;
-  /** Access, rate limits, admission: policies judge in this order. */
-  readonly arrivals: Arrivals;
+  /** Access, rate limits, admission: policies check in this order. */
+  readonly inboundPolicies: InboundPolicies;
   readonly callers: Callers;
   readonly services: Services;
   readonly routingPolicies: RoutingPolicies;
@@ -106,9 +106,9 @@ export class DataNode<Instance extends LocalInstance> {
     );
     this.protection = this.#createProtection(options);
     const { limits, admission } = this.protection;
-    this.arrivals = new Arrivals([this.access, limits, admission]);
+    this.inboundPolicies = new InboundPolicies([this.access, limits, admission]);
     this.gate = new Gate<Instance>({
-      arrivals: this.arrivals,
+      inboundPolicies: this.inboundPolicies,
       chains: this.#chains,
       callerOf: (peer, workload) => this.callers.identify(peer, workload),
       self,
@@ -166,7 +166,7 @@ export class DataNode<Instance extends LocalInstance> {
     this.services.reconfigure(this.#serviceSettings.hasKeys);
     this.access.update(documents);
     this.protection.compile(documents);
-    this.gate.connections.reconsider(this.arrivals);
+    this.gate.connections.reconsider(this.inboundPolicies);
   }
 
   #createProtection(options: DataNodeOptions<Instance>): Protection {

@@ -1,7 +1,7 @@
 /** Counts the requests in progress at each instance, in all threads of an agent together. */
 
 import type { Gate } from "../core/inbound/gate.ts";
-import type { VisitRow } from "../core/inbound/visit.ts";
+import type { InboundAttemptRow } from "../core/inbound/inbound-attempt.ts";
 import type { SharedNumbers, ThreadCount } from "../core/rate/shared-numbers.ts";
 import type { ServiceKey } from "../core/types.ts";
 import type { LocalInstance } from "../core/view.ts";
@@ -22,7 +22,7 @@ export class InFlight<Instance extends LocalInstance> {
     this.#gate = gate;
     this.#shared = shared;
     if (shared === undefined) return;
-    const tell = ({ registered, addressed }: Readonly<VisitRow<Instance>>) => {
+    const tell = ({ registered, addressed }: Readonly<InboundAttemptRow<Instance>>) => {
       this.#countOf(registered, shared).set(gate.inFlightOf(registered));
       for (const { service } of addressed) {
         if (!this.#through.has(service) && isLimited(service)) {

@@ -361,7 +361,7 @@ export class MeshNode<Instance extends LocalInstance> {
   #createActors(
     seams: NodeSeams<Instance>,
     listener: NodeListener,
-    { services, routingPolicies, arrivals, callers }: DataNode<Instance>,
+    { services, routingPolicies, inboundPolicies, callers }: DataNode<Instance>,
   ): Actors {
     const { flushSoon, actors, clock } = seams;
     return new Actors({
@@ -374,7 +374,7 @@ export class MeshNode<Instance extends LocalInstance> {
       later: flushSoon,
       createScope: actors?.createScope,
       view: () => this.control.view(),
-      judgeError: routingPolicies.judgeError,
+      classifyError: routingPolicies.classifyError,
       send: (peer, address, payload, deadlineMs, done) =>
         this.links.call(peer, address, payload, deadlineMs, done),
       onRecord: (record) => listener.onRecord(record),
@@ -384,7 +384,7 @@ export class MeshNode<Instance extends LocalInstance> {
       gate: new ActorGate({
         self: this.#settings.self,
         clock,
-        arrivals,
+        inboundPolicies,
         callerOf: (peer, workload) => callers.identify(peer, workload),
       }),
     });

@@ -6,7 +6,11 @@
  */
 
 import { GrapevineError } from "../core/errors.ts";
-import type { Arrival, ArrivalPolicy, ServedAttempt } from "../core/inbound/arrival.ts";
+import type {
+  InboundPolicy,
+  InboundRequest,
+  ServedAttempt,
+} from "../core/inbound/inbound-policy.ts";
 import type { AdmissionSettings } from "../core/router/service-settings.ts";
 import type { Millis, ServiceKey } from "../core/types.ts";
 import { ConcurrencyLimit, type LimitState } from "./concurrency-limit.ts";
@@ -35,7 +39,7 @@ class InstanceLoad {
   refused = 0;
 }
 
-export class Admission implements ArrivalPolicy {
+export class Admission implements InboundPolicy {
   readonly #settingsOf: (service: ServiceKey, parent?: ServiceKey) => AdmissionSettings;
   readonly #inFlightAt: ((service: ServiceKey, instance: string) => number) | undefined;
   readonly #loads = new Map<ServiceKey, Map<string, InstanceLoad>>();
@@ -55,7 +59,10 @@ export class Admission implements ArrivalPolicy {
     return mode !== "off" || concurrentMax < Number.POSITIVE_INFINITY;
   }
 
-  judge({ service, instance, head, addressed }: Arrival, now: Millis): GrapevineError | undefined {
+  check(
+    { service, instance, head, addressed }: InboundRequest,
+    now: Millis,
+  ): GrapevineError | undefined {
     // Connections and mailboxes of actors have limits of their own.
     if (head.kind !== "http") return undefined;
     const settings = this.#settingsOf(service, addressed?.[0]?.service);

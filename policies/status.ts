@@ -25,13 +25,13 @@ import {
   listenerSetStatus,
 } from "./gateways/gateway-status.ts";
 import { gatewayOf } from "./gateways/listener-sets.ts";
-import { type Fault, listenersOf } from "./gateways/listeners.ts";
+import { listenersOf, type Problem } from "./gateways/listeners.ts";
 import { secretStatus } from "./gateways/secret-status.ts";
 import { isRateLimit } from "./limits/rate-limits.ts";
 import { reviewOf } from "./review/review.ts";
 import { backendOf, type ResolveBackend } from "./routes/backends.ts";
 import { isRoute, parentService, Route } from "./routes/route.ts";
-import { faultOfRoute } from "./routes/route-fault.ts";
+import { validateRoute } from "./routes/route-problem.ts";
 import { winningKind } from "./routes/routing.ts";
 import type { BackendObject, ParentRef } from "./routes/specs.ts";
 import { isServicePolicy } from "./services/settings.ts";
@@ -43,7 +43,7 @@ export const PARENT_ONLY_ROUTED = "ParentOnlyRouted";
 const MESH_CONTROLLER = "grapevine.dev/mesh";
 /** Defaults that a Kubernetes cluster fills in. Clients compare them. */
 const PARENT_DEFAULTS = { group: GATEWAY_GROUP, kind: "Gateway" };
-const NO_PARENT: Fault = {
+const NO_PARENT: Problem = {
   reason: "NoMatchingParent",
   message: "parentRefs names no Service, Gateway or ListenerSet, so the route has no effect",
 };
@@ -134,7 +134,8 @@ function judgeParent(
   const service = parentService(ref, namespace);
   if (service !== undefined) {
     const inMesh: ResolveBackend = (backend) => backendOf(backend, namespace);
-    const isAccepted = faultOfRoute(route) ?? faultOfService(route, ref, service, documents, facts);
+    const isAccepted =
+      validateRoute(route) ?? validateService(route, ref, service, documents, facts);
     const isAlone = isAccepted === undefined && facts.ports(service) === undefined;
     const accepted = isAlone ? acceptedAlone(service) : verdict(isAccepted);
     const conditions = [accepted, resolved(route, inMesh, facts)];
@@ -151,15 +152,15 @@ function judgeParent(
     return { controllerName: GATEWAY_CONTROLLER, conditions };
   }
   const attached = attach(route, ref, listenersOf(gateway, index), index);
-  const fault = faultOfRoute(route) ?? ("reason" in attached ? attached : undefined);
-  const conditions = [verdict(fault), resolved(route, granted(route, index), facts)];
+  const problem = validateRoute(route) ?? ("reason" in attached ? attached : undefined);
+  const conditions = [verdict(problem), resolved(route, granted(route, index), facts)];
   return { controllerName: controllerOf(gateway, index), conditions };
 }
 
-function verdict(fault: Fault | undefined): Condition {
+function verdict(problem: Problem | undefined): Condition {
   const type = "Accepted";
-  if (fault === undefined) return { type, status: "True", reason: type, message: "" };
-  return { type, status: "False", ...fault };
+  if (problem === undefined) return { type, status: "True", reason: type, message: "" };
+  return { type, status: "False", ...problem };
 }
 
 /** That is how a finished migration looks, but also a mistyped name. */
@@ -168,13 +169,13 @@ function acceptedAlone(service: ServiceKey): Condition {
   return { type: "Accepted", status: "True", reason: PARENT_ONLY_ROUTED, message };
 }
 
-function faultOfService(
+function validateService(
   route: Route,
   { port }: ParentRef,
   service: ServiceKey,
   documents: readonly PolicyDocument[],
   facts: MeshFacts,
-): Fault | undefined {
+): Problem | undefined {
   // The route makes its parent exist, unless a Service object or instances say which ports that has.
   const ports = facts.ports(service) ?? [];
   if (port !== undefined && ports.length > 0 && !ports.includes(port)) {

@@ -4,7 +4,7 @@
  * least informative kinds are dropped first, and the page says which.
  */
 
-import { faultOfPlan } from "./plans/check.ts";
+import { validatePlan } from "./plans/check.ts";
 import { upgradeEvent, upgradePlan } from "./plans/former-names.ts";
 
 /** Above this number, browsers become slow. */
@@ -19,7 +19,7 @@ type Line = Readonly<Record<string, unknown>>;
 export function replayData(lines: readonly string[]): string | undefined {
   const [first, ...rest] = lines.filter((line) => line !== "");
   const plan = upgradePlan(read(first)?.["plan"]);
-  if (faultOfPlan(plan) !== undefined) return undefined;
+  if (validatePlan(plan) !== undefined) return undefined;
   const all = rest.map(read).filter((line) => line !== undefined);
   const report = all.at(-1)?.["report"];
   let events = all.filter((event) => typeof event["kind"] === "string").map(upgradeEvent);

@@ -3,7 +3,7 @@ import { existsSync, globSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { LOCAL_ERRORS, REQUEST_ERRORS } from "../core/errors.ts";
-import { POOL_DEFAULTS } from "../core/inbound/instance-pool.ts";
+import { POOL_DEFAULTS } from "../core/inbound/http1-pool.ts";
 import { LINK_DEFAULTS } from "../core/link/config.ts";
 import { MEMBERSHIP_PRESETS } from "../membership/detector/config.ts";
 import { ANTI_ENTROPY_DEFAULTS } from "../membership/directory/anti-entropy.ts";

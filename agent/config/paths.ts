@@ -82,16 +82,16 @@ export function refuseForeignFolder(
 ): void {
   const folder = temporaryFolder(host);
   if (dirname(socket) !== folder) return;
-  const fault = faultOfFolder(lstatSync(folder), host.uid, openTo === "group" ? 0o027 : 0o077);
-  if (fault === undefined) return;
+  const problem = validateFolder(lstatSync(folder), host.uid, openTo === "group" ? 0o027 : 0o077);
+  if (problem === undefined) return;
   throw new GrapevineError(
     "forbidden",
-    `${folder} ${fault}, so a socket in it cannot be trusted; remove the directory, or choose ` +
+    `${folder} ${problem}, so a socket in it cannot be trusted; remove the directory, or choose ` +
       "another path with --socket",
   );
 }
 
-function faultOfFolder(folder: Stats, uid: number, forbidden: number): string | undefined {
+function validateFolder(folder: Stats, uid: number, forbidden: number): string | undefined {
   if (!folder.isDirectory()) return "is not a directory";
   if (folder.uid !== uid) return `belongs to another user (uid ${folder.uid})`;
   if ((folder.mode & forbidden) === 0) return undefined;

@@ -1,6 +1,6 @@
 /** Distributes what a node reports to logs, events, decision records, metrics and the database. */
 
-import { Spares } from "../../core/collections/spares.ts";
+import { ObjectPool } from "../../core/collections/object-pool.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { LinkEvent } from "../../core/link/links.ts";
 import type { DecisionRecord, Draft } from "../../core/record.ts";
@@ -116,7 +116,7 @@ function recordReader({
   const notable = new NotableRequests();
   const logAccess = createAccessLog(log.component("access"));
   const metrics = createRequestMetrics(registry);
-  const spares = new Spares<Draft<Recorded>>();
+  const spares = new ObjectPool<Draft<Recorded>>();
   return (record) => {
     const recorded = spares.take() ?? { record, from: "", isNotable: false };
     recorded.record = record;

@@ -18,12 +18,12 @@ import { keyOf } from "../../membership/policies/policy-store.ts";
 import type { PolicyReplica } from "../../membership/policies/replica.ts";
 import {
   acceptPolicy,
-  faultOfSigner,
   nextVersion,
   type PolicyStatement,
   readPolicy,
   readSigned,
   signPolicy,
+  validateSigner,
 } from "../../membership/policies/statement.ts";
 import { hasEnded, withoutEnded } from "../../policies/documents/injected-faults.ts";
 import { PolicyIndex } from "../../policies/documents/policy-index.ts";
@@ -34,7 +34,7 @@ import { bypassWarnings } from "../../policies/services/warnings.ts";
 import { type MeshFacts, PARENT_ONLY_ROUTED, statusOf } from "../../policies/status.ts";
 import type { NodeIdentity } from "../../transport/identity/node-identity.ts";
 import type { StoredPolicy } from "../../transport/storage/contract.ts";
-import { faultOfUpdate } from "./broken-updates.ts";
+import { validateUpdate } from "./broken-updates.ts";
 import { isSecret, type SecretReader, signedContent, wantedPolicies } from "./changes.ts";
 import {
   previewRequest,
@@ -257,7 +257,7 @@ export class PolicyAdministration {
     const draft = readSigned(bytes);
     if (typeof draft === "string") throw new GrapevineError("policy_invalid", draft);
     const what = titleOf(draft);
-    const fault = faultOfSigner(draft, check, wall());
+    const fault = validateSigner(draft, check, wall());
     if (fault !== undefined) throw new GrapevineError("forbidden", `${what}: ${fault}${REMEDY}`);
     if (draft.object !== null && isSecret(draft) && isPlainSecret(draft.object)) {
       throw new GrapevineError("policy_invalid", `${what} is not encrypted`);
@@ -282,7 +282,7 @@ export class PolicyAdministration {
     }
     const [former] = withoutEnded(versions, wall());
     const fault =
-      former?.object && statement.object && faultOfUpdate(former.object, statement.object, wall());
+      former?.object && statement.object && validateUpdate(former.object, statement.object, wall());
     if (fault) {
       const remedy = "the version in force stays; correct the new one, or delete the object";
       throw new GrapevineError("policy_invalid", `${titleOf(statement)}: ${fault}; ${remedy}`);

@@ -8,7 +8,7 @@ import { validityOf } from "./secrets.ts";
 const PEM_BEGINNING = /(?=-----BEGIN CERTIFICATE-----)/;
 
 /** Returns why `next` must not replace `former`; undefined if it may. */
-export function faultOfUpdate(
+export function validateUpdate(
   former: PolicyObject,
   next: PolicyObject,
   nowMs: number,
@@ -19,34 +19,34 @@ export function faultOfUpdate(
     : undefined;
 }
 
-const FAULTS = new Map<unknown, typeof faultOfSecret>([
-  ["Secret", faultOfSecret],
-  ["ConfigMap", faultOfAuthorities],
+const FAULTS = new Map<unknown, typeof validateSecret>([
+  ["Secret", validateSecret],
+  ["ConfigMap", validateAuthorities],
 ]);
 
 /** Secrets that earlier releases have sealed do not say how long they are valid. */
-function faultOfSecret(
+function validateSecret(
   { isCertificate, validity }: PolicyObject,
   nowMs: number,
 ): string | undefined {
   if (isCertificate !== true) return "tls.crt and tls.key are not a certificate and its key";
-  return Array.isArray(validity) ? faultOfValidity("tls.crt", validity, nowMs) : undefined;
+  return Array.isArray(validity) ? validateValidity("tls.crt", validity, nowMs) : undefined;
 }
 
 /** A bundle works as long as all of it can be read, and one of its authorities is valid. */
-function faultOfAuthorities({ data }: PolicyObject, nowMs: number): string | undefined {
+function validateAuthorities({ data }: PolicyObject, nowMs: number): string | undefined {
   const parts = String(isRecord(data) ? data["ca.crt"] : "").split(PEM_BEGINNING);
   try {
     const certificates =
       parts.length > 1 ? parts.filter((part) => part.startsWith("-----")) : parts;
-    const faults = certificates.map((pem) => faultOfValidity("ca.crt", validityOf(pem), nowMs));
-    return faults.includes(undefined) ? undefined : faults[0];
+    const problems = certificates.map((pem) => validateValidity("ca.crt", validityOf(pem), nowMs));
+    return problems.includes(undefined) ? undefined : problems[0];
   } catch {
     return "ca.crt is not a certificate";
   }
 }
 
-function faultOfValidity(
+function validateValidity(
   key: string,
   [from = 0, to = 0]: readonly number[],
   nowMs: number,

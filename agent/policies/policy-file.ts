@@ -15,14 +15,14 @@ import {
 } from "yaml";
 import type { PolicyObject } from "../../core/policy.ts";
 import { classifyForeign } from "../../policies/documents/foreign-kinds.ts";
-import { API_VERSIONS, faultsOf } from "../../policies/documents/kinds.ts";
-import type { Fault, Path } from "../../policies/documents/schema.ts";
+import { API_VERSIONS, problemsOf } from "../../policies/documents/kinds.ts";
+import type { Path, Problem } from "../../policies/documents/schema.ts";
 import { slipsOf } from "../../policies/documents/slips.ts";
 import { reviewOf } from "../../policies/review/review.ts";
 import { explainYamlErrors, problemOfEncoding } from "../config/yaml-errors.ts";
 import { closest } from "../registrations/closest.ts";
-import { describeFault, pathText } from "./faults.ts";
 import { splitJsonStream } from "./json-stream.ts";
+import { describeProblem, pathText } from "./problems.ts";
 import { withReadKeys } from "./read-keys.ts";
 
 export interface PolicyFile {
@@ -105,9 +105,9 @@ class PolicyFileReader implements PolicyFile {
   #readItem(document: Document, { value: input, path }: Item): void {
     const placeOf = (inner: Path, isName = false) =>
       this.#placeAt(nodeAt(document, [...path, ...inner], isName)?.range?.[0] ?? 0);
-    const describe = (fault: Fault) => {
+    const describe = (fault: Problem) => {
       const where = fault.path.length === 0 ? "" : `${pathText(fault.path)}: `;
-      return `${placeOf(fault.path, fault.isName)}: ${where}${describeFault(fault)}`;
+      return `${placeOf(fault.path, fault.isName)}: ${where}${describeProblem(fault)}`;
     };
     const foreign = classifyForeign(input, (kind) => closest(kind, OWN_KINDS) !== undefined);
     if (foreign !== undefined) {
@@ -135,10 +135,14 @@ const OWN_KINDS = Object.keys(API_VERSIONS).filter((kind) => API_VERSIONS[kind] 
 /** An object that is only deleted needs no more than to be valid. */
 export function checkObject(input: unknown, isDeletion = false) {
   const object = withoutNulls(input) as PolicyObject;
-  const faults = faultsOf(object);
+  const faults = problemsOf(object);
   const findings = isDeletion || faults.length > 0 ? [] : reviewOf(withReadKeys(object).object);
   const errors = findings.filter(({ severity }) => severity === "error");
-  const mistakes: readonly Fault[] = [...(isDeletion ? [] : slipsOf(input)), ...faults, ...errors];
+  const mistakes: readonly Problem[] = [
+    ...(isDeletion ? [] : slipsOf(input)),
+    ...faults,
+    ...errors,
+  ];
   return { object, mistakes, warnings: findings.filter(({ severity }) => severity === "warning") };
 }
 

@@ -3,10 +3,10 @@ import { isDeepStrictEqual } from "node:util";
 import { GrapevineError } from "../../core/errors.ts";
 import type { PolicyKey, PolicyObject } from "../../core/policy.ts";
 import { keyOf } from "../../membership/policies/policy-store.ts";
-import { faultsOf, keyOfObject } from "../../policies/documents/kinds.ts";
+import { keyOfObject, problemsOf } from "../../policies/documents/kinds.ts";
 import { type WantedPolicy, wantedPolicies } from "./changes.ts";
-import { describeFault, pathText } from "./faults.ts";
 import { checkObject } from "./policy-file.ts";
+import { describeProblem, pathText } from "./problems.ts";
 import { withReadKeys } from "./read-keys.ts";
 
 export const titleOf = ({ kind, namespace, name }: PolicyKey) => `${kind} ${namespace}/${name}`;
@@ -18,7 +18,9 @@ export function readObjects(
 ): readonly WantedPolicy[] {
   const checked = inputs.map((input) => checkObject(input));
   const problems = checked.flatMap(({ mistakes }, at) =>
-    mistakes.map((fault) => `${pathText(["objects", at, ...fault.path])}: ${describeFault(fault)}`),
+    mistakes.map(
+      (fault) => `${pathText(["objects", at, ...fault.path])}: ${describeProblem(fault)}`,
+    ),
   );
   if (problems.length > 0) throw new GrapevineError("policy_invalid", problems.join("\n"));
   const objects = checked.map(({ object }) => object);
@@ -36,9 +38,9 @@ export function readObjects(
 
 /** A signed object cannot be corrected here, and an older command may have signed it unchecked. */
 export function mistakeInSigned(object: PolicyObject): string | undefined {
-  if (object["kind"] === "Secret" || faultsOf(object).length > 0) return undefined;
+  if (object["kind"] === "Secret" || problemsOf(object).length > 0) return undefined;
   const [fault] = checkObject(object).mistakes;
-  if (fault !== undefined) return `${pathText(fault.path)}: ${describeFault(fault)}`;
+  if (fault !== undefined) return `${pathText(fault.path)}: ${describeProblem(fault)}`;
   if (withReadKeys(object).warning === undefined) return undefined;
   return "it has keys that Grapevine does not read; remove them, or sign it with a newer command";
 }

@@ -11,7 +11,7 @@ import {
 } from "../../core/limits.ts";
 import { CERTIFICATE_BYTES_MAX } from "../../core/trust/certificate.ts";
 import type { InstanceEntry } from "../../membership/directory/document.ts";
-import { faultOfOwnContent } from "../../membership/directory/document-codec.ts";
+import { validateOwnContent } from "../../membership/directory/document-codec.ts";
 
 /** Instances up to this total size always fit, so the full check is skipped. */
 const SURELY_FITTING_BYTES = 16 * 1024;
@@ -73,9 +73,9 @@ export class Capacity {
         `cannot register ${key}: an agent can have at most ${INSTANCES_PER_AGENT_MAX} instances`,
       );
     }
-    const fault = faultOf(wanted, [...occupants.values()]);
-    if (fault !== undefined) {
-      throw new GrapevineError("too_large", `cannot register ${key}: ${fault}`);
+    const problem = validateOccupant(wanted, [...occupants.values()]);
+    if (problem !== undefined) {
+      throw new GrapevineError("too_large", `cannot register ${key}: ${problem}`);
     }
     const claim = this.#claims.get(key);
     const largest = occupants.get(key) ?? wanted;
@@ -98,14 +98,14 @@ export function isPublishable(
 ): boolean {
   const content = { ...LARGEST_HEAD, instances: [...instances, ...ACTOR_ENTRIES] };
   const marked = maintenance === undefined ? content : { ...content, maintenance };
-  return faultOfOwnContent(marked) === undefined;
+  return validateOwnContent(marked) === undefined;
 }
 
-function faultOf(wanted: Occupant, all: readonly Occupant[]): string | undefined {
+function validateOccupant(wanted: Occupant, all: readonly Occupant[]): string | undefined {
   let bytes = 0;
   for (const occupant of all) bytes += occupant.entryBytes;
   const isSmall = bytes <= SURELY_FITTING_BYTES;
   const entries = (isSmall ? [wanted] : all).map(({ entry }) => entry);
   const instances = isSmall ? entries : [...entries, ...ACTOR_ENTRIES];
-  return faultOfOwnContent({ ...LARGEST_HEAD, instances });
+  return validateOwnContent({ ...LARGEST_HEAD, instances });
 }

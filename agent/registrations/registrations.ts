@@ -19,7 +19,6 @@ import type { LocalTarget, RegisteredPort, Registration } from "./registration.t
 import { defaultInstanceId } from "./registration.ts";
 import type { RegisteredInstance, Row, ServedInstance } from "./row.ts";
 import { createRow, describeRow, hasSameCheck, isSameRow, keyOf } from "./row.ts";
-import { Sequencer } from "./sequencer.ts";
 import type { RegistrationStore } from "./store.ts";
 import { guardOf, readStored, writeStored } from "./stored.ts";
 import { limitPorts, limitStoredPorts, type TargetLimits } from "./target-limits.ts";

@@ -4,7 +4,7 @@
  */
 
 import { readText, SCRATCH, writeHex32 } from "../../core/bytes/arena.ts";
-import type { VisitRow } from "../../core/inbound/visit.ts";
+import type { InboundAttemptRow } from "../../core/inbound/inbound-attempt.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
 
@@ -22,7 +22,7 @@ export interface Served {
 
 /** A request or connection that an instance is done with. */
 export type EndedVisit = Readonly<
-  Pick<VisitRow<LocalInstance>, "peer" | "registered" | "startedAt" | "trace">
+  Pick<InboundAttemptRow<LocalInstance>, "peer" | "registered" | "startedAt" | "trace">
 >;
 
 export class ServedRequests {

@@ -30,11 +30,11 @@ export function attachThreads(threads: DataThreads, sources: ReportSources): Att
     listener: {
       ...listener,
       onView: (view, former) => {
-        threads.briefing.setView(view);
+        threads.updates.setView(view);
         listener.onView?.(view, former);
       },
       onPolicies: () => {
-        threads.briefing.setPolicies(node().policies.enforced());
+        threads.updates.setPolicies(node().policies.enforced());
         listener.onPolicies?.();
       },
       onRevocations: () => {

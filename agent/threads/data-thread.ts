@@ -19,21 +19,21 @@ import type { RunningLinkTransport } from "../../transport/link/link-transport.t
 import { flushAtTurnEnd } from "../../transport/loop/turn-end.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { Workloads } from "../identity/workloads.ts";
-import { DataPath } from "../listeners/data-path.ts";
 import {
   type ServiceFront,
   type ServiceListener,
   serviceListeners,
 } from "../listeners/service-listener.ts";
+import { Upstreams } from "../listeners/upstreams.ts";
 import { ForwardedCalls } from "./forwarded-calls.ts";
 import { LocalInstances } from "./local-instances.ts";
 import type {
   DataEvent,
   ListenerData,
-  News,
   Step,
   ThreadSetup,
   ThreadState,
+  ThreadUpdate,
   ToData,
   ToMain,
 } from "./messages.ts";
@@ -61,7 +61,7 @@ export class DataThread {
   readonly #outbox: Outbox;
   readonly #calls: ForwardedCalls;
   readonly #node: DataNode<LocalInstance>;
-  readonly #dataPath: DataPath;
+  readonly #upstreams: Upstreams;
   readonly #opened = Promise.withResolvers<void>();
   #view;
   #policies: readonly PolicyDocument[] = [];
@@ -85,11 +85,11 @@ export class DataThread {
       maintenance: this.#instances,
       routing: () => this.#node.routing,
     };
-    this.#dataPath = new DataPath(setup.self, clock, instances, {
-      add: (visit, ms) => this.#outbox.addServed(visit, ms),
+    this.#upstreams = new Upstreams(setup.self, clock, instances, {
+      add: (attempt, ms) => this.#outbox.addServed(attempt, ms),
     });
     this.#node = this.#createNode(trust.certificate);
-    for (const message of setup.briefing) this.#learn(message);
+    for (const message of setup.updates) this.#learn(message);
   }
 
   /** Listens for applications. */
@@ -121,7 +121,7 @@ export class DataThread {
     }
   }
 
-  #learn(message: News): void {
+  #learn(message: ThreadUpdate): void {
     const { trust, links } = this.#options;
     switch (message.kind) {
       case "view":
@@ -215,7 +215,7 @@ export class DataThread {
         return;
       case "stop":
         links.stop();
-        this.#dataPath.close();
+        this.#upstreams.close();
         await this.#options.links.close();
         this.#outbox.flush();
     }
@@ -226,7 +226,7 @@ export class DataThread {
       requests: this.#node.requests,
       report: (event) => this.#report({ kind: "listener", event }),
       opened: this.#opened.promise,
-      isOwn: (socket) => this.#dataPath.owns(socket),
+      isOwn: (socket) => this.#upstreams.owns(socket),
       view: () => this.#view,
       isShared: this.#options.setup.isShared,
     };
@@ -253,8 +253,8 @@ export class DataThread {
       exchange: new PublishedPortions(shared, clock),
       shared,
       view: () => this.#view,
-      findInstance: (service, id) => this.#dataPath.find(service, id),
-      serve: (gate) => this.#dataPath.serve(gate),
+      findInstance: (service, id) => this.#upstreams.find(service, id),
+      serve: (gate) => this.#upstreams.serve(gate),
       onCall: (...call) => this.#calls.onCall(...call),
       listener: {
         onRecord: (record) => {

@@ -13,7 +13,6 @@ import type { Trust } from "../identity/trust.ts";
 import { listenAt } from "../listeners/listen.ts";
 import type { ServiceListener } from "../listeners/service-listener.ts";
 import type { Log } from "../telemetry/log.ts";
-import { Briefing } from "./briefing.ts";
 import { EndedCounts } from "./merged-state.ts";
 import type {
   ListenerData,
@@ -27,6 +26,7 @@ import { CAN_SHARE_PORTS, reservePort } from "./reserved-port.ts";
 import { createSharedMemory, MemoryNumbers } from "./shared-memory.ts";
 import { countThreads, thisHost } from "./thread-count.ts";
 import type { ThreadReports } from "./thread-reports.ts";
+import { ThreadUpdates } from "./thread-updates.ts";
 import { ThreadWorker } from "./thread-worker.ts";
 
 /** A thread that crashes again soon is restarted later each time. */
@@ -46,11 +46,11 @@ export interface ThreadsStatus {
 
 type FixedSetup = Omit<
   ThreadSetup,
-  "thread" | "now" | "monotonicNs" | "trust" | "briefing" | "listeners"
+  "thread" | "now" | "monotonicNs" | "trust" | "updates" | "listeners"
 >;
 
 export class DataThreads {
-  readonly briefing: Briefing;
+  readonly updates: ThreadUpdates;
   /** HOST:PORT where they listen for other agents. */
   readonly link: string;
   readonly shared: MemoryNumbers;
@@ -84,7 +84,7 @@ export class DataThreads {
       this.#wanted === wanted ? "" : "this system does not let several threads listen on a port";
     this.link = setup.link;
     this.shared = new MemoryNumbers(setup.memory, 0);
-    this.briefing = new Briefing(setup.self, (message) => this.#tellAll(message));
+    this.updates = new ThreadUpdates(setup.self, (message) => this.#tellAll(message));
     this.tellTrust();
   }
 
@@ -108,7 +108,7 @@ export class DataThreads {
         isShared: CAN_SHARE_PORTS,
       };
       const threads = new DataThreads(setup, trust, log, dataThreads);
-      threads.briefing.set({ kind: "egress", egress });
+      threads.updates.set({ kind: "egress", egress });
       await threads.#startAll();
       return threads;
     } finally {
@@ -143,7 +143,7 @@ export class DataThreads {
 
   /** After a change of the certificate, the trusted roots or the revoked certificates. */
   tellTrust(): void {
-    this.briefing.set({ kind: "trust", trust: trustData(this.#trust) });
+    this.updates.set({ kind: "trust", trust: trustData(this.#trust) });
   }
 
   /** A member is dead or has left. */
@@ -215,7 +215,7 @@ export class DataThreads {
       ...this.#setup,
       thread,
       trust: trustData(this.#trust),
-      briefing: this.briefing.whole(),
+      updates: this.updates.whole(),
       listeners: [...this.#listeners.values()],
       now: performance.now(),
       monotonicNs: process.hrtime.bigint(),

@@ -36,7 +36,7 @@ export interface ThreadSetup
   readonly mesh: string;
   readonly trust: TrustData;
   /** What it must know before it serves its first request. */
-  readonly briefing: readonly News[];
+  readonly updates: readonly ThreadUpdate[];
   /** HOST:PORT for other agents. */
   readonly link: string;
   /** For applications. */
@@ -71,10 +71,10 @@ export interface InstanceData {
 }
 
 /** From the main thread. */
-export type ToData = News | (Step & { readonly id: number });
+export type ToData = ThreadUpdate | (Step & { readonly id: number });
 
 /** What a data thread needs to know. */
-export type News =
+export type ThreadUpdate =
   | { readonly kind: "view"; readonly change: ViewChange }
   | { readonly kind: "policies"; readonly change: PolicyChange }
   | { readonly kind: "instances"; readonly instances: readonly InstanceData[] }

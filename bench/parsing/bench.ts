@@ -8,8 +8,8 @@ import { createRequire } from "node:module";
 import { memory, READ, SCRATCH, SCRATCH_BYTES } from "../../core/bytes/arena.ts";
 import { BODY_SIZED, BodyReader } from "../../core/http/body.ts";
 import { head } from "../../core/http/head.ts";
-import { judgeRequest, judgeResponse } from "../../core/http/judge.ts";
-import { readJudgedRequest } from "../../core/http/judged-request.ts";
+import { parseRequest, parseResponse } from "../../core/http/parse.ts";
+import { readParsedRequest } from "../../core/http/parsed-request.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { Measurements } from "../harness/report.ts";
 import { inTurn } from "../harness/rounds.ts";
@@ -94,8 +94,8 @@ function ourRequests(): Subject {
     read(serial) {
       const request = requestOf(serial);
       memory.set(request, READ);
-      const next = judgeRequest(READ, READ + request.length, SCRATCH);
-      const judged = readJudgedRequest(SCRATCH);
+      const next = parseRequest(READ, READ + request.length, SCRATCH);
+      const judged = readParsedRequest(SCRATCH);
       return "code" in judged ? 0 : next - READ + judged.request.path.length;
     },
   };
@@ -133,7 +133,7 @@ function ourAnswers(): Subject {
     read() {
       const end = READ + ANSWER.length;
       memory.set(ANSWER, READ);
-      const next = judgeResponse(READ, end, SCRATCH);
+      const next = parseResponse(READ, end, SCRATCH);
       body.begin(BODY_SIZED, head.length);
       return body.take(next, end, head.end, SCRATCH_BYTES / 2) - READ;
     },

@@ -60,9 +60,9 @@ const NO_POLICIES: RoutingPolicies = {
     createLatency: () => LATENCY,
   }),
   choose: (first) => first,
-  judgeError: () => undefined,
-  judgeHead: () => undefined,
-  judgeTrailers: () => undefined,
+  classifyError: () => undefined,
+  classifyHead: () => undefined,
+  classifyTrailers: () => undefined,
 };
 
 /** Microseconds per verdict on known callers, with 1,000 rules for one service. */

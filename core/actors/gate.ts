@@ -1,10 +1,10 @@
 /**
  * Where calls arrive at the actors that this agent hosts, from peers and from this host: policies
- * judge them here, as the gate lets them judge requests.
+ * check them here, as the gate lets them check requests.
  */
 
 import { GrapevineError } from "../errors.ts";
-import type { Arrivals, ServedAttempt } from "../inbound/arrival.ts";
+import type { InboundPolicies, ServedAttempt } from "../inbound/inbound-policy.ts";
 import type { Clock } from "../seams.ts";
 import type { Millis, NodeId, ServiceKey } from "../types.ts";
 import type { ActorCall, CallTracker } from "./call.ts";
@@ -13,7 +13,7 @@ import type { RemoteError } from "./remote-error.ts";
 export interface ActorGateOptions {
   readonly self: NodeId;
   readonly clock: Clock;
-  readonly arrivals: Arrivals;
+  readonly inboundPolicies: InboundPolicies;
   /** Who calls, as far as the certificate of `peer` lets it speak for the workload. */
   readonly callerOf: (peer: NodeId, workload: string) => string;
 }
@@ -30,15 +30,15 @@ export class ActorGate {
 
   /** Whether the call may go on; if not, it has been failed. */
   admits(call: ActorCall): boolean {
-    const { self, clock, arrivals, callerOf } = this.#options;
+    const { self, clock, inboundPolicies, callerOf } = this.#options;
     const { service } = call.target;
-    if (!arrivals.selects(service)) return true;
+    if (!inboundPolicies.selects(service)) return true;
     const { method, peer = self } = call;
     const now = clock.now();
     const head = { kind: "actor", method, path: "", field: () => undefined } as const;
     const caller = callerOf(peer, call.workload);
     const arrival = { service, instance: "", port: 0, peer, caller, head };
-    const refusal = arrivals.judge(arrival, now);
+    const refusal = inboundPolicies.check(arrival, now);
     if (refusal !== undefined) {
       call.fail(refusal);
       return false;
@@ -73,13 +73,13 @@ class AdmittedCall implements CallTracker, ServedAttempt {
   }
 
   onSettled(call: ActorCall, error: GrapevineError | RemoteError | undefined): void {
-    const { arrivals, clock } = this.#options;
+    const { inboundPolicies, clock } = this.#options;
     if (error instanceof GrapevineError) this.error = error;
     else {
       this.status = error === undefined ? OK : FAILED;
-      arrivals.onAnswered(this, clock.now());
+      inboundPolicies.onAnswered(this, clock.now());
     }
-    arrivals.onEnd(this, clock.now());
+    inboundPolicies.onEnd(this, clock.now());
     this.#next?.onSettled(call, error);
   }
 }

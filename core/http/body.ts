@@ -7,7 +7,7 @@
 import { copyBytes, memory } from "../bytes/arena.ts";
 import { CHUNK_EXTENSION_BYTES_MAX } from "../limits.ts";
 import { bad, CR, head, LF, MORE, REFUSED, SPACE } from "./head.ts";
-import { judgeTrailers } from "./judge.ts";
+import { parseTrailers } from "./parse.ts";
 
 export const BODY_NONE = 0;
 export const BODY_SIZED = 1;
@@ -106,7 +106,7 @@ export class BodyReader {
   }
 
   #takeTrailers(at: number, end: number, to: number): number {
-    const next = judgeTrailers(at, end, to);
+    const next = parseTrailers(at, end, to);
     if (next < 0) return next;
     this.hasTrailers = head.end > to;
     this.kind = BODY_NONE;

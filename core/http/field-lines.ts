@@ -49,7 +49,7 @@ export const section = {
 };
 
 /** Copies the field lines up to the empty line. `first`: where the section began. */
-export function judgeFields(
+export function parseFields(
   at: number,
   end: number,
   to: number,
@@ -299,7 +299,7 @@ function takeHost(colon: number, stop: number, start: number, end: number): numb
 function takeUpgrade(colon: number, stop: number, end: number): number {
   head.upgrade = skipBlanks(colon + 1);
   head.upgradeEnd = trimBlanks(head.upgrade, stop);
-  // Nobody could judge the requests that follow. There may be several Upgrade fields.
+  // Nobody could validate the requests that follow. There may be several Upgrade fields.
   section.hasH2c ||= /(^|[\s,])h2c($|[\s,])/i.test(readText(head.upgrade, head.upgradeEnd));
   return end;
 }

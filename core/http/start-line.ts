@@ -28,7 +28,7 @@ import {
 /** Old clients send an extra empty line after a body (RFC 9112 §2.2). */
 const EMPTY_LINES_MAX = 4;
 
-export function judgeRequestLine(start: number, end: number, to: number): number {
+export function parseRequestLine(start: number, end: number, to: number): number {
   const first = skipEmptyLines(start, end);
   let at = first;
   while (at < end && TOKEN[memory[at] as number] === 1) at += 1;
@@ -47,7 +47,7 @@ export function judgeRequestLine(start: number, end: number, to: number): number
   if (at + 11 > end)
     return at < end && memory[at] !== SPACE ? badTarget(at) : unfinished(end - start);
   if (memory[at] !== SPACE || at === target) return badTarget(at);
-  const version = judgeVersion(at + 1);
+  const version = parseVersion(at + 1);
   if (version < 0) return version;
   if (memory[at + 9] !== CR || memory[at + 10] !== LF)
     return bad("a request line with more than three parts");
@@ -76,7 +76,7 @@ function badTarget(at: number): number {
 }
 
 /** "HTTP/1.0" or "HTTP/1.1". */
-function judgeVersion(at: number): number {
+function parseVersion(at: number): number {
   for (let i = 0; i < HTTP_1.length; i += 1) {
     if (memory[at + i] === HTTP_1[i]) continue;
     const text = readText(at, at + 8);
@@ -176,9 +176,9 @@ function isExactly(at: number, bytes: Uint8Array): boolean {
   return true;
 }
 
-export function judgeStatusLine(first: number, end: number, to: number): number {
+export function parseStatusLine(first: number, end: number, to: number): number {
   if (end - first < 14) return MORE;
-  const version = judgeVersion(first);
+  const version = parseVersion(first);
   if (version < 0) return bad("a status line that is not HTTP/1.x");
   const status = decimal(first + 9, first + 12);
   if (memory[first + 8] !== SPACE || status < 100) {

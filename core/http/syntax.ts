@@ -6,7 +6,7 @@ import type { RequestErrorCode } from "../errors.ts";
 import type { RawHeaders } from "./message.ts";
 
 /** Why a message was refused: an error code and a description. */
-export interface HttpFault {
+export interface HttpProblem {
   readonly code: RequestErrorCode;
   readonly message: string;
 }

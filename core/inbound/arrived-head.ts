@@ -5,10 +5,10 @@ import { memoize } from "../collections/memoize.ts";
 import { GrapevineError } from "../errors.ts";
 import { section } from "../http/field-lines.ts";
 import { head } from "../http/head.ts";
-import { judgeRequest } from "../http/judge.ts";
+import { parseRequest } from "../http/parse.ts";
 import { headField } from "../http/rewrite-head.ts";
 import { FLAG_UNSIZED } from "../stream/frames.ts";
-import type { ArrivedHead } from "./arrival.ts";
+import type { ArrivedHead } from "./inbound-policy.ts";
 
 const VERSION_AND_END_BYTES = " HTTP/1.1\r\n".length;
 
@@ -51,7 +51,7 @@ export function readArrivedRequest(
   end: number,
   caller: string,
 ): number | GrapevineError {
-  const next = judgeRequest(at, end, SCRATCH, true);
+  const next = parseRequest(at, end, SCRATCH, true);
   const isAmbiguous = head.isChunked || ((word & FLAG_UNSIZED) !== 0 && head.length >= 0);
   if (next >= 0 && !isAmbiguous) {
     if (caller !== "") head.end = writeLiteral(callerLine(caller), head.end);

@@ -6,9 +6,9 @@
  */
 
 import { assert } from "../assert.ts";
-import { Spares } from "../collections/spares.ts";
+import { ObjectPool } from "../collections/object-pool.ts";
 import { GrapevineError } from "../errors.ts";
-import { head as judged } from "../http/head.ts";
+import { head as parsed } from "../http/head.ts";
 import { INBOUND_IN_FLIGHT_MAX, INBOUND_PER_INSTANCE_MAX } from "../limits.ts";
 import { parseServiceName, serviceKey } from "../names.ts";
 import { type CallChains, chainOf } from "../router/call-chains.ts";
@@ -18,9 +18,14 @@ import type { Addressed } from "../stream/opening-extension.ts";
 import { readTraceId } from "../trace.ts";
 import type { NodeId, ServiceKey } from "../types.ts";
 import type { LocalInstance } from "../view.ts";
-import { Arrivals, type ArrivedHead } from "./arrival.ts";
+import {
+  type InboundAttempt,
+  type InboundAttemptOwner,
+  InboundAttemptRow,
+  type Load,
+} from "./inbound-attempt.ts";
+import { type ArrivedHead, InboundPolicies } from "./inbound-policy.ts";
 import { OpenConnections } from "./open-connections.ts";
-import { type Load, type Visit, type VisitHome, VisitRow } from "./visit.ts";
 
 export interface GateOptions<Instance extends LocalInstance> {
   /** This node. Its own requests are admitted even while it drains, and are not waited for. */
@@ -30,8 +35,8 @@ export interface GateOptions<Instance extends LocalInstance> {
   find(service: ServiceKey, id: string): Instance | undefined;
   /** Called once, after `drain`, when no request from a peer is in flight. */
   onIdle(): void;
-  /** Judge every attempt before it reaches its instance. */
-  readonly arrivals?: Arrivals;
+  /** They check every attempt before it reaches its instance. */
+  readonly inboundPolicies?: InboundPolicies;
   /** Who calls, as far as the certificate of `peer` lets it speak for the workload. */
   readonly callerOf?: (peer: NodeId, workload: string) => string;
   readonly chains?: CallChains;
@@ -54,8 +59,8 @@ export interface Wanted {
 
 /** Follows the attempts that a gate admits. A row is only valid during the call. */
 export interface GateWatcher<Instance> {
-  onEnter?(visit: Readonly<VisitRow<Instance>>): void;
-  onEnd(visit: Readonly<VisitRow<Instance>>): void;
+  onEnter?(attempt: Readonly<InboundAttemptRow<Instance>>): void;
+  onEnd(attempt: Readonly<InboundAttemptRow<Instance>>): void;
 }
 
 /** What serving requests takes of a gate. */
@@ -77,12 +82,12 @@ export class Gate<Instance extends LocalInstance> {
   readonly #loadOf = new WeakMap<Instance, Load>();
   /** Attempts in flight, by the services other than their instance's that their callers addressed. */
   readonly #addressed = new Map<ServiceKey, number>();
-  readonly #arrivals: Arrivals;
+  readonly #inboundPolicies: InboundPolicies;
   readonly #watchers: GateWatcher<Instance>[] = [];
-  readonly #spares = new Spares<VisitRow<Instance>>();
-  readonly #home: VisitHome<Instance> = {
-    onAnswered: (visit) => this.#onAnswered(visit),
-    onEnd: (visit) => this.#onEnd(visit),
+  readonly #spares = new ObjectPool<InboundAttemptRow<Instance>>();
+  readonly #owner: InboundAttemptOwner<Instance> = {
+    onAnswered: (attempt) => this.#onAnswered(attempt),
+    onEnd: (attempt) => this.#onEnd(attempt),
   };
   #inFlight = 0;
   #ofPeers = 0;
@@ -91,7 +96,7 @@ export class Gate<Instance extends LocalInstance> {
 
   constructor(options: GateOptions<Instance>) {
     this.#options = options;
-    this.#arrivals = options.arrivals ?? new Arrivals([]);
+    this.#inboundPolicies = options.inboundPolicies ?? new InboundPolicies([]);
     this.#inFlightMax = options.inFlightMax ?? INBOUND_IN_FLIGHT_MAX;
     this.#perInstanceMax = options.perInstanceMax ?? INBOUND_PER_INSTANCE_MAX;
   }
@@ -141,60 +146,60 @@ export class Gate<Instance extends LocalInstance> {
     head: ArrivedHead,
     caller: string,
     addressed: readonly Addressed[] = NONE,
-  ): Visit | GrapevineError {
+  ): InboundAttempt | GrapevineError {
     // First, because policies count what they let in.
     const load = this.#findLoad(instance);
     const overload = this.#overload(instance, load.running);
     if (overload !== undefined) return overload;
     const now = this.#options.clock.now();
-    const visit = this.#spares.take() ?? new VisitRow(this.#home, instance);
-    visit.registered = instance;
-    visit.service = instance.service;
-    visit.instance = instance.id;
-    visit.port = port;
-    visit.peer = peer;
-    visit.caller = caller;
-    visit.head = head;
-    visit.addressed = addressed;
-    visit.startedAt = now;
-    visit.status = 0;
-    readTraceId(head.kind === "http" ? judged.traceparent : 0, visit.trace);
-    visit.isJudged = addressed.length > 0 || this.#arrivals.selects(visit.service);
-    const refusal = visit.isJudged ? this.#arrivals.judge(visit, now) : undefined;
+    const attempt = this.#spares.take() ?? new InboundAttemptRow(this.#owner, instance);
+    attempt.registered = instance;
+    attempt.service = instance.service;
+    attempt.instance = instance.id;
+    attempt.port = port;
+    attempt.peer = peer;
+    attempt.caller = caller;
+    attempt.head = head;
+    attempt.addressed = addressed;
+    attempt.startedAt = now;
+    attempt.status = 0;
+    readTraceId(head.kind === "http" ? parsed.traceparent : 0, attempt.trace);
+    attempt.isChecked = addressed.length > 0 || this.#inboundPolicies.selects(attempt.service);
+    const refusal = attempt.isChecked ? this.#inboundPolicies.check(attempt, now) : undefined;
     if (refusal !== undefined) return refusal;
-    visit.pacer = visit.isJudged ? this.#arrivals.pacerOf(visit) : undefined;
-    visit.load = load;
+    attempt.pacer = attempt.isChecked ? this.#inboundPolicies.pacerOf(attempt) : undefined;
+    attempt.load = load;
     this.#inFlight += 1;
     load.running += 1;
     if (addressed.length > 0) this.#countAddressed(addressed, 1);
     if (load.running === 1) this.#loads.set(load.key, load);
     if (peer !== this.#options.self) this.#ofPeers += 1;
-    for (const watcher of this.#watchers) watcher.onEnter?.(visit);
-    return visit;
+    for (const watcher of this.#watchers) watcher.onEnter?.(attempt);
+    return attempt;
   }
 
-  #onAnswered(visit: VisitRow<Instance>): number {
+  #onAnswered(attempt: InboundAttemptRow<Instance>): number {
     const { chains, clock } = this.#options;
-    assert(visit.load !== undefined, "inbound: an attempt was answered after its end");
-    if (visit.isJudged) this.#arrivals.onAnswered(visit, clock.now());
-    const chain = visit.status < SERVER_ERROR ? 0 : chainOf(visit.trace);
+    assert(attempt.load !== undefined, "inbound: an attempt was answered after its end");
+    if (attempt.isChecked) this.#inboundPolicies.onAnswered(attempt, clock.now());
+    const chain = attempt.status < SERVER_ERROR ? 0 : chainOf(attempt.trace);
     return chain !== 0 && chains?.isGivenUp(chain, clock.now()) === true ? FLAG_GIVEN_UP : 0;
   }
 
-  #onEnd(visit: VisitRow<Instance>): void {
-    const { load } = visit;
+  #onEnd(attempt: InboundAttemptRow<Instance>): void {
+    const { load } = attempt;
     assert(load !== undefined, "inbound: an attempt has ended twice");
-    visit.load = undefined;
+    attempt.load = undefined;
     load.running -= 1;
-    if (visit.addressed.length > 0) this.#countAddressed(visit.addressed, -1);
+    if (attempt.addressed.length > 0) this.#countAddressed(attempt.addressed, -1);
     if (load.running === 0) this.#loads.delete(load.key);
     this.#inFlight -= 1;
-    if (visit.peer !== this.#options.self) this.#ofPeers -= 1;
+    if (attempt.peer !== this.#options.self) this.#ofPeers -= 1;
     if (this.#isDraining) this.#tellIfIdle();
-    if (visit.isJudged) this.#arrivals.onEnd(visit, this.#options.clock.now());
-    for (const watcher of this.#watchers) watcher.onEnd(visit);
+    if (attempt.isChecked) this.#inboundPolicies.onEnd(attempt, this.#options.clock.now());
+    for (const watcher of this.#watchers) watcher.onEnd(attempt);
     // An error may have interrupted code that still refers to the row.
-    if (visit.error === undefined) this.#spares.give(visit);
+    if (attempt.error === undefined) this.#spares.give(attempt);
   }
 
   #countAddressed(addressed: readonly Addressed[], change: number): void {

@@ -13,9 +13,9 @@ import type { Conn, ConnHandler, SocketError } from "../sockets.ts";
 import { FLAG_END } from "../stream/frames.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { Millis } from "../types.ts";
-import { Http2Served } from "./http2-served.ts";
-import type { PoolOptions } from "./instance-pool.ts";
-import type { Visit } from "./visit.ts";
+import type { PoolOptions } from "./http1-pool.ts";
+import { Http2UpstreamRequest } from "./http2-upstream-request.ts";
+import type { InboundAttempt } from "./inbound-attempt.ts";
 
 /** For instances that accept only a few requests on each. */
 const CONNECTIONS_MAX = 1_024;
@@ -59,10 +59,10 @@ export class Http2Pool<Target> {
     word: number,
     at: number,
     end: number,
-    visit: Visit,
+    attempt: InboundAttempt,
     isPatient: boolean,
   ): void {
-    const served = new Http2Served(stream, this.name, visit, this.#options.clock);
+    const served = new Http2UpstreamRequest(stream, this.name, attempt, this.#options.clock);
     served.isPatient = isPatient;
     // nginx closes the whole connection when it gets trailers, as it does for a large head.
     const isRisky = head.announcesTrailers || this.#isHeadLarge();
@@ -78,7 +78,7 @@ export class Http2Pool<Target> {
   }
 
   /** Starts the requests held for a new connection, now that its limit is known; others take what exceeds that. */
-  #onSettled(connection: SharedConnection, held: readonly Http2Served[]): void {
+  #onSettled(connection: SharedConnection, held: readonly Http2UpstreamRequest[]): void {
     this.#streamsMax = connection.streamsMax;
     if (this.#streamsMax === 0) {
       connection.end(new GrapevineError("overloaded", `${this.name} accepts no requests`));
@@ -88,7 +88,7 @@ export class Http2Pool<Target> {
   }
 
   /** Starts requests on their connection or, if that has no room, on one like it. */
-  #place(connection: SharedConnection, held: readonly Http2Served[]): void {
+  #place(connection: SharedConnection, held: readonly Http2UpstreamRequest[]): void {
     for (const served of held) {
       const chosen = connection.hasRoom
         ? connection
@@ -164,8 +164,8 @@ export class Http2Pool<Target> {
 
 interface ConnectionHome {
   readonly now: () => Millis;
-  readonly onSettled: (held: readonly Http2Served[]) => void;
-  readonly onRecalled: (held: readonly Http2Served[]) => void;
+  readonly onSettled: (held: readonly Http2UpstreamRequest[]) => void;
+  readonly onRecalled: (held: readonly Http2UpstreamRequest[]) => void;
   readonly onClosed: () => void;
 }
 
@@ -175,10 +175,10 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
   /** Its requests may make the instance close it. */
   isRisky = false;
   readonly #name: string;
-  readonly #home: ConnectionHome;
-  readonly #served = new LinkedList<Http2Served>();
+  readonly #owner: ConnectionHome;
+  readonly #served = new LinkedList<Http2UpstreamRequest>();
   /** Requests that wait for the settings of the instance. */
-  #held: Http2Served[] = [];
+  #held: Http2UpstreamRequest[] = [];
   readonly #heldMax: number;
   #conn!: Conn;
   #http2!: Http2Connection;
@@ -186,17 +186,17 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
   #isClosed = false;
   #usedAt: number;
 
-  constructor(name: string, heldMax: number, home: ConnectionHome) {
+  constructor(name: string, heldMax: number, owner: ConnectionHome) {
     this.#name = name;
     this.#heldMax = heldMax;
-    this.#home = home;
-    this.openedAt = home.now();
+    this.#owner = owner;
+    this.openedAt = owner.now();
     this.#usedAt = this.openedAt;
   }
 
   open(conn: Conn, flushSoon: (callback: () => void) => void): void {
     this.#conn = conn;
-    const { now } = this.#home;
+    const { now } = this.#owner;
     this.#http2 = new Http2Connection(conn, this, { isServer: false, now, flushSoon });
     this.#http2.start();
   }
@@ -212,7 +212,7 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
 
   /** A request has been sending its body for a while, so it may last. Short ones share a connection. */
   get hasUpload(): boolean {
-    const latest = this.#home.now() - UPLOAD_MS;
+    const latest = this.#owner.now() - UPLOAD_MS;
     const oldest = this.#served.find(({ enteredAt, isSending }) => isSending || enteredAt > latest);
     return oldest !== undefined && oldest.enteredAt <= latest;
   }
@@ -233,7 +233,7 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
     return this.#http2.streamsMax;
   }
 
-  start(served: Http2Served, word: number, at: number, end: number): void {
+  start(served: Http2UpstreamRequest, word: number, at: number, end: number): void {
     this.#enter(served);
     if (this.#http2.isSettled) {
       served.start(this.#http2, word, at, end);
@@ -244,15 +244,15 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
   }
 
   /** Takes a request that another connection has held. */
-  startHeld(served: Http2Served): void {
+  startHeld(served: Http2UpstreamRequest): void {
     served.entry?.remove();
     this.#enter(served);
     if (this.#http2.isSettled) served.startHeld(this.#http2);
     else this.#held.push(served);
   }
 
-  #enter(served: Http2Served): void {
-    this.#usedAt = served.movedAt = served.enteredAt = this.#home.now();
+  #enter(served: Http2UpstreamRequest): void {
+    this.#usedAt = served.movedAt = served.enteredAt = this.#owner.now();
     served.entry = this.#served.add(served);
   }
 
@@ -284,7 +284,7 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
     this.#http2.flush();
     this.#http2.close(CODE.cancel);
     this.#conn.close();
-    this.#home.onClosed();
+    this.#owner.onClosed();
   }
 
   onConnect(): void {
@@ -310,13 +310,13 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
   onRequest(): void {}
 
   onSettings(): void {
-    this.#home.onSettled(this.#held.splice(0));
+    this.#owner.onSettled(this.#held.splice(0));
   }
 
   /** Servers end connections routinely, after some requests or some time. That is no failure of a request. */
   onGoAway(lastStream: number): void {
     this.#isGoing = true;
-    this.#home.onRecalled(this.#served.list().filter((served) => served.recall(lastStream)));
+    this.#owner.onRecalled(this.#served.list().filter((served) => served.recall(lastStream)));
   }
 
   onFault(message: string): void {

@@ -4,23 +4,23 @@
  */
 
 import type { GrapevineError } from "../errors.ts";
-import type { Arrival, Arrivals } from "./arrival.ts";
-import type { Visit } from "./visit.ts";
+import type { InboundAttempt } from "./inbound-attempt.ts";
+import type { InboundPolicies, InboundRequest } from "./inbound-policy.ts";
 
 export class OpenConnections {
   readonly #open = new Set<OpenConnection>();
 
   /** Tracks a connection until it ends. */
-  add(arrival: Arrival, visit: Visit): OpenConnection {
-    const connection = new OpenConnection(arrival, visit, () => this.#open.delete(connection));
+  add(arrival: InboundRequest, attempt: InboundAttempt): OpenConnection {
+    const connection = new OpenConnection(arrival, attempt, () => this.#open.delete(connection));
     this.#open.add(connection);
     return connection;
   }
 
-  reconsider(arrivals: Arrivals): void {
+  reconsider(inboundPolicies: InboundPolicies): void {
     const bugs: unknown[] = [];
     for (const connection of [...this.#open]) {
-      const refusal = arrivals.reconsider(connection.arrival);
+      const refusal = inboundPolicies.reconsider(connection.arrival);
       try {
         if (refusal !== undefined) connection.abort?.(refusal);
       } catch (bug) {
@@ -32,26 +32,26 @@ export class OpenConnections {
   }
 }
 
-export class OpenConnection implements Visit {
-  readonly arrival: Arrival;
-  readonly pacer: Visit["pacer"];
+export class OpenConnection implements InboundAttempt {
+  readonly arrival: InboundRequest;
+  readonly pacer: InboundAttempt["pacer"];
   abort: ((error: GrapevineError) => void) | undefined;
-  readonly #visit: Visit;
+  readonly #attempt: InboundAttempt;
   readonly #onEnd: () => void;
 
-  constructor(arrival: Arrival, visit: Visit, onEnd: () => void) {
+  constructor(arrival: InboundRequest, attempt: InboundAttempt, onEnd: () => void) {
     this.arrival = arrival;
-    this.pacer = visit.pacer;
-    this.#visit = visit;
+    this.pacer = attempt.pacer;
+    this.#attempt = attempt;
     this.#onEnd = onEnd;
   }
 
   answered(status: number): number {
-    return this.#visit.answered(status);
+    return this.#attempt.answered(status);
   }
 
   end(error?: GrapevineError): void {
     this.#onEnd();
-    this.#visit.end(error);
+    this.#attempt.end(error);
   }
 }

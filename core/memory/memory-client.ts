@@ -7,16 +7,16 @@ import { GrapevineError } from "../errors.ts";
 import { BODY_SIZED, BODY_TUNNEL, BodyReader } from "../http/body.ts";
 import { readFields, section } from "../http/field-lines.ts";
 import { head } from "../http/head.ts";
-import { judgeRequest } from "../http/judge.ts";
 import {
   type RawHeaders,
   type RequestHead,
   type ResponseHead,
   SWITCHING_PROTOCOLS,
 } from "../http/message.ts";
+import { parseRequest } from "../http/parse.ts";
 import { fieldValue, NO_FIELDS } from "../http/syntax.ts";
 import type { Caller } from "../router/caller.ts";
-import type { FrontRequest } from "../router/front.ts";
+import type { OutboundRequest } from "../router/front.ts";
 import type { Request } from "../router/request.ts";
 import type { Requests } from "../router/requests.ts";
 import { writeFields } from "../stream/chunk-writer.ts";
@@ -26,7 +26,7 @@ import type { Exchange, ExchangeObserver } from "./exchange.ts";
 /** Throws if the request head cannot be written as HTTP. */
 export function openExchange(
   requests: Requests,
-  front: FrontRequest,
+  front: OutboundRequest,
   observer: ExchangeObserver,
 ): { readonly exchange: Exchange; readonly requestId: string } {
   const client = new MemoryClient(requests, front, observer);
@@ -64,7 +64,7 @@ class MemoryClient implements Exchange, Caller {
   /** Events held back while the reader is paused. */
   #unread: (() => void)[] = [];
 
-  constructor(requests: Requests, front: FrontRequest, observer: ExchangeObserver) {
+  constructor(requests: Requests, front: OutboundRequest, observer: ExchangeObserver) {
     this.#requests = requests;
     this.#head = front.head;
     this.#observer = observer;
@@ -77,7 +77,7 @@ class MemoryClient implements Exchange, Caller {
   start(): string {
     if (!this.#isTunnel) {
       const end = writeRequest(this.#head, READ);
-      if (judgeRequest(READ, end, SCRATCH) < 0) throw new GrapevineError(head.code, head.message);
+      if (parseRequest(READ, end, SCRATCH) < 0) throw new GrapevineError(head.code, head.message);
       if (section.count !== written.lines) {
         throw new GrapevineError("bad_request", "a field value with several lines");
       }
@@ -124,12 +124,12 @@ class MemoryClient implements Exchange, Caller {
   }
 
   onInform(): void {
-    const informational = this.#judgedHead(0);
+    const informational = this.#parsedHead(0);
     if (!this.#isOver) this.#observer.onInformational(informational);
   }
 
   onReply(word: number, at: number, end: number): void {
-    const answer = this.#isTunnel ? CONNECTED : this.#judgedHead(word);
+    const answer = this.#isTunnel ? CONNECTED : this.#parsedHead(word);
     const part = partOf(word, at, end);
     if (this.#isTunnel || answer.status === SWITCHING_PROTOCOLS) {
       this.#isTunnel = true;
@@ -201,7 +201,7 @@ class MemoryClient implements Exchange, Caller {
   }
 
   /** The response whose head was parsed last. */
-  #judgedHead(word: number): ResponseHead {
+  #parsedHead(word: number): ResponseHead {
     const { status, length, end } = head;
     const hasBody = this.#head.method !== "HEAD" && status !== 304;
     const isUnsized = (word & FLAG_UNSIZED) !== 0 || status === SWITCHING_PROTOCOLS;

@@ -19,7 +19,7 @@ import {
   readArrivedRequest,
 } from "../inbound/arrived-head.ts";
 import type { Entrance, Wanted } from "../inbound/gate.ts";
-import type { Visit } from "../inbound/visit.ts";
+import type { InboundAttempt } from "../inbound/inbound-attempt.ts";
 import type { AcceptStream } from "../stream/carrier.ts";
 import { ChunkWriter, writeFields } from "../stream/chunk-writer.ts";
 import {
@@ -85,7 +85,7 @@ export function acceptInMemory<Instance extends LocalInstance>(
     }
     const body = kind === "tcp" ? start : bodyStart;
     const arrived = kind === "tcp" ? ARRIVED_CONNECTION : ARRIVED_REQUEST;
-    const visit = gate.admit(
+    const attempt = gate.admit(
       peer,
       found,
       opening.port,
@@ -93,12 +93,12 @@ export function acceptInMemory<Instance extends LocalInstance>(
       caller,
       extensionOf(opening).addressed,
     );
-    if (visit instanceof GrapevineError) {
-      stream.reset(visit);
+    if (attempt instanceof GrapevineError) {
+      stream.reset(attempt);
       return;
     }
-    stream.pacer = visit.pacer;
-    const served = new MemoryInstance(stream, request, visit);
+    stream.pacer = attempt.pacer;
+    const served = new MemoryInstance(stream, request, attempt);
     const chunk = memory.slice(body, end);
     served.exchange = serve(found, contextOf(opening), request, served);
     served.take({ chunk, trailers: (word & FLAG_END) === 0 ? undefined : NO_FIELDS });
@@ -162,7 +162,7 @@ class MemoryInstance implements StreamEnd, ExchangeObserver {
   exchange!: Exchange;
   readonly #stream: Stream;
   readonly #writer: ChunkWriter;
-  readonly #visit: Visit;
+  readonly #attempt: InboundAttempt;
   #isTunnel: boolean;
   /** The instance has asked for a pause. */
   #isBusy = false;
@@ -171,10 +171,10 @@ class MemoryInstance implements StreamEnd, ExchangeObserver {
   #isOver = false;
   #hasLeft = false;
 
-  constructor(stream: Stream, request: RequestHead, visit: Visit) {
+  constructor(stream: Stream, request: RequestHead, attempt: InboundAttempt) {
     this.#stream = stream;
     this.#writer = new ChunkWriter(stream);
-    this.#visit = visit;
+    this.#attempt = attempt;
     this.#isTunnel = request.kind === "tcp";
     stream.end = this;
   }
@@ -222,7 +222,7 @@ class MemoryInstance implements StreamEnd, ExchangeObserver {
   }
 
   onHead(answer: ResponseHead): void {
-    const flags = this.#visit.answered(answer.status);
+    const flags = this.#attempt.answered(answer.status);
     if (this.#isTunnel) {
       this.#stream.send(REPLY | FLAG_TUNNEL, this.#stream.frame(), 0);
       return;
@@ -280,6 +280,6 @@ class MemoryInstance implements StreamEnd, ExchangeObserver {
   #finish(error?: GrapevineError): void {
     if (this.#hasLeft) return;
     this.#hasLeft = true;
-    this.#visit.end(error);
+    this.#attempt.end(error);
   }
 }

@@ -5,12 +5,12 @@
  */
 
 import type { Authority } from "../http/authority.ts";
-import type { Dialled } from "../http/judged-request.ts";
-import type { HttpFault } from "../http/syntax.ts";
+import type { Dialled } from "../http/parsed-request.ts";
+import type { HttpProblem } from "../http/syntax.ts";
 import { isMeshHost, parseMeshHost } from "../names.ts";
 import type { Destination, GatewayEntry } from "../router/front.ts";
 import type { ServiceKey } from "../types.ts";
-import { faultOfPage } from "./web-page.ts";
+import { validatePage } from "./web-page.ts";
 
 /** The purpose of a listener: a proxy to any host, or a port for a single service. */
 export type ListenerMode =
@@ -54,10 +54,10 @@ const HTTP_PORT = 80;
 /** Requests share their destinations: by the listener if it has only one, otherwise by the host they ask for. */
 const known = new WeakMap<ListenerMode | Authority, Destination>();
 
-export function destinationOf(request: Dialled, mode: ListenerMode): Destination | HttpFault {
+export function destinationOf(request: Dialled, mode: ListenerMode): Destination | HttpProblem {
   const refusesPages = mode.kind === "service" && mode.refusesPages === true;
-  const fault = refusesPages ? faultOfPage(request, mode.service) : undefined;
-  if (fault !== undefined) return fault;
+  const problem = refusesPages ? validatePage(request, mode.service) : undefined;
+  if (problem !== undefined) return problem;
   const source = mode.kind === "proxy" ? request.place : mode;
   if (source === undefined) {
     return {
@@ -71,7 +71,7 @@ export function destinationOf(request: Dialled, mode: ListenerMode): Destination
   return isCurrent ? found : learn(source);
 }
 
-function learn(source: FixedMode | Authority): Destination | HttpFault {
+function learn(source: FixedMode | Authority): Destination | HttpProblem {
   const found = "kind" in source ? destinationOfListener(source) : destinationOfHost(source);
   if ("kind" in found) known.set(source, found);
   return found;
@@ -82,7 +82,7 @@ export function destinationOfListener(mode: FixedMode): Destination {
   return { kind: "mesh", service: mode.service, instance, port: mode.port };
 }
 
-function destinationOfHost({ host, port = HTTP_PORT }: Authority): Destination | HttpFault {
+function destinationOfHost({ host, port = HTTP_PORT }: Authority): Destination | HttpProblem {
   if (!isMeshHost(host)) return { kind: "outside", host, port };
   const target = parseMeshHost(host);
   if (target === undefined) {

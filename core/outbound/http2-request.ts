@@ -19,8 +19,8 @@ import { BODY_NONE, BODY_TUNNEL, BodyReader } from "../http/body.ts";
 import { encodeFailure } from "../http/failure.ts";
 import { removeFields, section } from "../http/field-lines.ts";
 import { head, REFUSED } from "../http/head.ts";
-import { judgeCarriedTrailers, judgeRequest, judgeTrailers } from "../http/judge.ts";
-import { type JudgedRequest, readJudgedRequest } from "../http/judged-request.ts";
+import { parseCarriedTrailers, parseRequest, parseTrailers } from "../http/parse.ts";
+import { type ParsedRequest, readParsedRequest } from "../http/parsed-request.ts";
 import type { Http2Connection } from "../http2/connection.ts";
 import { CODE } from "../http2/frames.ts";
 import { grpcStatusLines } from "../http2/grpc.ts";
@@ -34,10 +34,10 @@ import type { Request } from "../router/request.ts";
 import type { Requests } from "../router/requests.ts";
 import type { Conn } from "../sockets.ts";
 import { FLAG_END, FLAG_TRAILERS } from "../stream/frames.ts";
-import { destinationAsked, frontAsked, userAsked } from "./asked.ts";
 import type { ClientContext } from "./client-context.ts";
 import type { ListenerMode } from "./destination.ts";
-import { writeRequestId } from "./reply.ts";
+import { readDestination, readOutboundRequest, readUser } from "./read-request.ts";
+import { writeRequestId } from "./response-writer.ts";
 
 /** Heads are converted to text here, clear of the header block they are read from. */
 const TEXT = SCRATCH + 256 * 1024;
@@ -48,7 +48,7 @@ const GRPC_FAILURE = "content-type: application/grpc\r\n";
 const DROPPING_MS = 1_000;
 
 /** Shared by the requests of a connection. */
-export interface Http2Home {
+export interface Http2RequestOwner {
   readonly conn: Conn;
   readonly connection: Http2Connection;
   readonly requests: Requests;
@@ -67,7 +67,7 @@ interface Waiting {
 }
 
 export class Http2Request implements Caller, StreamHandler {
-  readonly #home: Http2Home;
+  readonly #owner: Http2RequestOwner;
   readonly #stream: Http2Stream;
   readonly #body = new BodyReader();
   /** Undefined once it has ended. */
@@ -85,8 +85,8 @@ export class Http2Request implements Caller, StreamHandler {
   readonly #unsent: Waiting = { chunks: new ByteQueue(), end: undefined };
   readonly #unanswered: Waiting = { chunks: new ByteQueue(), end: undefined };
 
-  constructor(home: Http2Home, stream: Http2Stream) {
-    this.#home = home;
+  constructor(owner: Http2RequestOwner, stream: Http2Stream) {
+    this.#owner = owner;
     this.#stream = stream;
     stream.handler = this;
   }
@@ -102,19 +102,19 @@ export class Http2Request implements Caller, StreamHandler {
       this.#breakOff(fault);
       return;
     }
-    const judged = this.#judge(isLast);
-    if (judged instanceof GrapevineError) {
-      this.onFail(judged);
+    const parsed = this.#parse(isLast);
+    if (parsed instanceof GrapevineError) {
+      this.onFail(parsed);
       return;
     }
-    const { context, requests, conn, mode } = this.#home;
-    const user = userAsked(context) ?? this.#home.user;
-    const destination = destinationAsked(judged, mode, context);
+    const { context, requests, conn, mode } = this.#owner;
+    const user = readUser(context) ?? this.#owner.user;
+    const destination = readDestination(parsed, mode, context);
     if (destination instanceof GrapevineError) {
       this.onFail(destination);
       return;
     }
-    const front = frontAsked(judged, destination, conn, mode, context.name, user);
+    const front = readOutboundRequest(parsed, destination, conn, mode, context.name, user);
     const created = requests.create(front, this.#body, this);
     this.#request = created;
     this.#requestId = created.id;
@@ -124,7 +124,7 @@ export class Http2Request implements Caller, StreamHandler {
   onHeaders(isLast: boolean): void {
     const end = endLine(block.linesEnd);
     const isFine = isLast && block.fault === "" && block.status.at === 0;
-    if (!isFine || judgeTrailers(block.lines, end, SCRATCH) < 0) {
+    if (!isFine || parseTrailers(block.lines, end, SCRATCH) < 0) {
       this.#breakOff(`invalid trailers: ${block.fault || head.message}`);
       return;
     }
@@ -133,7 +133,7 @@ export class Http2Request implements Caller, StreamHandler {
   }
 
   onData(at: number, end: number, isLast: boolean): void {
-    const { connection } = this.#home;
+    const { connection } = this.#owner;
     if (this.#request === undefined) {
       connection.take(this.#stream, end - at);
       this.#droppedBytes += end - at;
@@ -168,7 +168,7 @@ export class Http2Request implements Caller, StreamHandler {
   onReset(code: number): void {
     const request = this.#request;
     this.#request = undefined;
-    this.#home.unfinished.delete(this);
+    this.#owner.unfinished.delete(this);
     const message = `the client reset the stream (${code})`;
     request?.cancel(new GrapevineError("canceled", message));
   }
@@ -180,7 +180,7 @@ export class Http2Request implements Caller, StreamHandler {
 
   onInform(): void {
     const { status, end } = head;
-    const { connection, conn } = this.#home;
+    const { connection, conn } = this.#owner;
     if (!isWorthInforming(conn)) return;
     connection.writeHeaders(
       this.#stream,
@@ -195,7 +195,7 @@ export class Http2Request implements Caller, StreamHandler {
     const { status, end: headEnd } = head;
     this.#hasHead = true;
     const fieldsEnd = writeRequestId(this.#requestId, headEnd);
-    this.#home.connection.writeHeaders(
+    this.#owner.connection.writeHeaders(
       this.#stream,
       (to) => writeLines(section.start, fieldsEnd, writeStatus(status, to)),
       isWhole,
@@ -214,7 +214,7 @@ export class Http2Request implements Caller, StreamHandler {
     if (end > at) {
       const next = chunks.length === 0 ? this.#write(at, end, true) : at;
       if (next < end) chunks.add(next, end);
-      const isThrough = next === end && this.#home.conn.queuedBytes === 0;
+      const isThrough = next === end && this.#owner.conn.queuedBytes === 0;
       this.#request?.take(end - at, isThrough);
       // Credit is returned once the kernel has accepted everything.
       if (next === end && !isThrough) this.#stream.isWaiting = true;
@@ -224,7 +224,7 @@ export class Http2Request implements Caller, StreamHandler {
 
   /** They come from another agent, and the encoder relies on well-formed lines. */
   #onTrailers(at: number, end: number): void {
-    const fieldsEnd = judgeCarriedTrailers(at, end, SCRATCH);
+    const fieldsEnd = parseCarriedTrailers(at, end, SCRATCH);
     if (fieldsEnd !== REFUSED) {
       this.#endWith(SCRATCH, fieldsEnd);
       return;
@@ -241,7 +241,7 @@ export class Http2Request implements Caller, StreamHandler {
   }
 
   onFail(error: GrapevineError): void {
-    const { connection } = this.#home;
+    const { connection } = this.#owner;
     const stream = this.#stream;
     this.#request = undefined;
     if (this.#isGrpc && this.#hasHead) {
@@ -256,27 +256,27 @@ export class Http2Request implements Caller, StreamHandler {
   }
 
   /** Converts the head in `block` to text and parses it like any other. */
-  #judge(isLast: boolean): JudgedRequest | GrapevineError {
+  #parse(isLast: boolean): ParsedRequest | GrapevineError {
     const { method, path, authority } = block;
     let to = copy(method, TEXT);
     to = copy(path, writeLiteral(SPACE, to));
     if (authority.at === 0) to = writeText(" HTTP/1.1\r\n", to);
     else to = endLine(copy(authority, writeLiteral(HOST, to)));
     const end = endLine(copyRange(block.lines, block.linesEnd, to));
-    if (judgeRequest(TEXT, end, SCRATCH) < 0) return new GrapevineError(head.code, head.message);
+    if (parseRequest(TEXT, end, SCRATCH) < 0) return new GrapevineError(head.code, head.message);
     // Without a Content-Length, the last frame ends the body.
     head.isChunked = !isLast && head.length < 0;
     this.#isGrpc = head.isGrpc;
-    const judged = readJudgedRequest(SCRATCH);
-    if ("code" in judged) return new GrapevineError(judged.code, judged.message);
+    const parsed = readParsedRequest(SCRATCH);
+    if ("code" in parsed) return new GrapevineError(parsed.code, parsed.message);
     if (isLast && head.length > 0) {
       return new GrapevineError("bad_request", "a body that is shorter than its Content-Length");
     }
-    this.#isHead = judged.request.method === "HEAD";
+    this.#isHead = parsed.request.method === "HEAD";
     this.#leftBytes = head.length < 0 ? undefined : head.length;
     // Trailers may follow the last byte.
     this.#body.begin(isLast ? BODY_NONE : BODY_TUNNEL, 0);
-    return judged;
+    return parsed;
   }
 
   #take(at: number, end: number): number {
@@ -284,7 +284,7 @@ export class Http2Request implements Caller, StreamHandler {
     if (request === undefined || this.#body.isDone) return end;
     const next = request.sendBody(at, end);
     if (next === REFUSED) return end;
-    this.#home.connection.take(this.#stream, next - at);
+    this.#owner.connection.take(this.#stream, next - at);
     return next;
   }
 
@@ -312,18 +312,18 @@ export class Http2Request implements Caller, StreamHandler {
   /** Aborts a request that cannot be forwarded. */
   #breakOff(message: string): void {
     const request = this.#request;
-    const { context, conn } = this.#home;
+    const { context, conn } = this.#owner;
     this.#request = undefined;
     context.onClientFault(conn.remote, "bad_request", message);
     request?.cancel(new GrapevineError("bad_request", message));
-    this.#home.connection.reject(this.#stream, CODE.protocol);
+    this.#owner.connection.reject(this.#stream, CODE.protocol);
   }
 
   /** Writes body bytes. The last of them end the stream unless trailers follow. */
   #write(at: number, end: number, isLastChunk: boolean): number {
     const { end: trailers } = this.#unanswered;
     const isLast = isLastChunk && trailers?.length === 0;
-    return this.#home.connection.writeData(this.#stream, at, end, isLast);
+    return this.#owner.connection.writeData(this.#stream, at, end, isLast);
   }
 
   #endAnswer(): void {
@@ -333,7 +333,7 @@ export class Http2Request implements Caller, StreamHandler {
 
   /** Ends the response with the trailer fields between `at` and `end`, if there are any. */
   #writeEnd(at: number, end: number): void {
-    const { connection } = this.#home;
+    const { connection } = this.#owner;
     if (at === end) connection.writeData(this.#stream, at, end, true);
     else connection.writeHeaders(this.#stream, (to) => writeLines(at, end, to), true);
     this.#over();
@@ -346,7 +346,7 @@ export class Http2Request implements Caller, StreamHandler {
 
   /** The response is complete. The rest of the request may still be needed. */
   #over(): void {
-    const { unfinished } = this.#home;
+    const { unfinished } = this.#owner;
     if (this.#request?.isReadOn === true) {
       unfinished.add(this);
       return;
@@ -361,7 +361,7 @@ export class Http2Request implements Caller, StreamHandler {
     }
     unfinished.add(this);
     const { chunks } = this.#unsent;
-    this.#home.connection.take(this.#stream, chunks.length);
+    this.#owner.connection.take(this.#stream, chunks.length);
     chunks.clear();
   }
 
@@ -373,12 +373,12 @@ export class Http2Request implements Caller, StreamHandler {
   }
 
   #leave(): void {
-    this.#home.unfinished.delete(this);
-    if (!this.#stream.hasGotEnd) this.#home.connection.reset(this.#stream, CODE.none);
+    this.#owner.unfinished.delete(this);
+    if (!this.#stream.hasGotEnd) this.#owner.connection.reset(this.#stream, CODE.none);
   }
 
   #refuse(error: GrapevineError): void {
-    const { connection } = this.#home;
+    const { connection } = this.#owner;
     const asked = { isHead: this.#isHead, isOld: false };
     const text = encodeFailure(error, asked, this.#requestId, true);
     const fields = text.indexOf("\r\n") + 2;

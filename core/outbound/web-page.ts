@@ -6,8 +6,8 @@
  */
 
 import { parseAuthority } from "../http/authority.ts";
-import type { Dialled } from "../http/judged-request.ts";
-import { fieldValue, type HttpFault } from "../http/syntax.ts";
+import type { Dialled } from "../http/parsed-request.ts";
+import { fieldValue, type HttpProblem } from "../http/syntax.ts";
 import { MESH_DOMAIN, parseMeshHost } from "../names.ts";
 import type { ServiceKey } from "../types.ts";
 
@@ -15,10 +15,10 @@ const ADDRESS = /^[\d.]+$|:/;
 const LOOPBACK = /^(?:127(?:\.\d{1,3}){3}|::1|(?:.+\.)?localhost)$/;
 
 /** Returns the reason to refuse the request if a web page may have caused it. */
-export function faultOfPage(
+export function validatePage(
   { place, fields }: Dialled,
   service: ServiceKey,
-): HttpFault | undefined {
+): HttpProblem | undefined {
   if (place !== undefined && !isHarmless(place.host, service)) {
     const [namespace, name] = service.split("/");
     const message =

@@ -6,8 +6,8 @@
 import { SCRATCH, SCRATCH_BYTES, writeText } from "../bytes/arena.ts";
 import { GrapevineError } from "../errors.ts";
 import type { HeaderEdit } from "../http/header-edits.ts";
-import { judgeResponse } from "../http/judge.ts";
 import type { RequestHead } from "../http/message.ts";
+import { parseResponse } from "../http/parse.ts";
 import { headField, rewriteRequest, rewriteResponse } from "../http/rewrite-head.ts";
 import { NO_FIELDS } from "../http/syntax.ts";
 import type { DecisionRecord, Draft } from "../record.ts";
@@ -18,7 +18,7 @@ import type { ServiceKey } from "../types.ts";
 import type { InstanceView, MeshView } from "../view.ts";
 import type { ConnectionPin, Login } from "./connection-pins.ts";
 import type { ExternalHost } from "./external-hosts.ts";
-import { type Destination, type FrontRequest, type GatewayEntry, NOWHERE } from "./front.ts";
+import { type Destination, type GatewayEntry, NOWHERE, type OutboundRequest } from "./front.ts";
 import type {
   AttemptLimits,
   Backend,
@@ -85,7 +85,7 @@ export class AppliedRoutes {
   }
 
   /** Rewrites the head in SCRATCH. Returns the response if the route answers the request itself. */
-  apply(request: FrontRequest, record: Draft<DecisionRecord>): DirectAnswer | undefined {
+  apply(request: OutboundRequest, record: Draft<DecisionRecord>): DirectAnswer | undefined {
     const decision = decide(request, this.#options);
     if (decision === undefined) return undefined;
     const backend = decision.kind === "forward" ? decision.backend.service : null;
@@ -120,7 +120,7 @@ export class AppliedRoutes {
   }
 
   /** What the agent at the other end of the carrier must know besides the instance. */
-  extensionFor(carrier: Carrier, to: InstanceView | undefined, request: FrontRequest): string {
+  extensionFor(carrier: Carrier, to: InstanceView | undefined, request: OutboundRequest): string {
     const { parent } = this;
     const isPlain = parent === undefined && this.#pin === undefined && to?.registered === undefined;
     if (isPlain || !carrier.acceptsExtension) return "";
@@ -128,7 +128,7 @@ export class AppliedRoutes {
     const own = to?.registered?.service ?? to?.service;
     const isCopy = request.isMirror === true;
     const isRewritten = isCopy || this.#forwarding?.target !== undefined;
-    // The instance's own services judge the request anyway, but only by the path that they receive.
+    // The instance's own services check the request anyway, but only by the path that they receive.
     const isOwn = parent === own || parent === to?.service;
     return formatExtension({
       parent: isOwn && !isRewritten ? "" : (parent ?? ""),
@@ -150,12 +150,12 @@ export class AppliedRoutes {
    * Rewrites the head in SCRATCH for a server outside the mesh, and removes what the mesh has
    * added.
    */
-  leaveMesh({ authority }: ExternalHost, { head }: FrontRequest): void {
+  leaveMesh({ authority }: ExternalHost, { head }: OutboundRequest): void {
     if (head.authority !== authority) rewriteRequest(undefined, authority, HIDDEN);
   }
 
   /** Derives the request's key from the head in SCRATCH, as configured for the service. */
-  readKey({ head, remote }: FrontRequest): string | undefined {
+  readKey({ head, remote }: OutboundRequest): string | undefined {
     const destination = this.#destination;
     if (destination.kind !== "mesh") return undefined;
     const keyOf = this.#options.services.keyReaderOf(destination.service, destination.parent);
@@ -207,7 +207,7 @@ export class AppliedRoutes {
  * an instance. The neutral head of an HTTP request is in SCRATCH, and is rewritten there.
  */
 function decide(
-  { head, destination, entry }: FrontRequest,
+  { head, destination, entry }: OutboundRequest,
   options: AppliedRoutesOptions,
 ): RouteDecision | undefined {
   if (destination.kind !== "mesh" || destination.instance !== undefined) return undefined;
@@ -267,5 +267,5 @@ export function writeAnswer({ status, fields }: DirectAnswer): boolean {
   const from = SCRATCH + SCRATCH_BYTES / 2;
   let text = `HTTP/1.1 ${status} ${REASONS[status] ?? ""}\r\n`;
   for (let at = 0; at < fields.length; at += 2) text += `${fields[at]}: ${fields[at + 1]}\r\n`;
-  return judgeResponse(from, writeText(`${text}content-length: 0\r\n\r\n`, from), SCRATCH) >= 0;
+  return parseResponse(from, writeText(`${text}content-length: 0\r\n\r\n`, from), SCRATCH) >= 0;
 }

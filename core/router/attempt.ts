@@ -31,7 +31,7 @@ export class Attempt {
   readonly #policies: RoutingPolicies;
   #ticket: BreakerTicket = 0;
   /** Whether the outcome was reported to the breaker. */
-  #isJudged = false;
+  #isClassified = false;
   #isOver = false;
   #isHeard = false;
 
@@ -44,7 +44,7 @@ export class Attempt {
     this.target = target;
     this.row = row;
     this.startedAt = now;
-    this.#isJudged = this.#isOver = this.#isHeard = false;
+    this.#isClassified = this.#isOver = this.#isHeard = false;
     this.#ticket = target?.breaker.start(now) ?? 0;
     row.breaker = target?.breaker.state(now) ?? "";
     target?.latency.start(now);
@@ -65,18 +65,18 @@ export class Attempt {
     if (this.target === undefined) return;
     const { breaker, latency } = this.target;
     this.#hear(now);
-    const evidence = this.#policies.judgeHead(head);
+    const evidence = this.#policies.classifyHead(head);
     if (evidence === undefined || evidence === "pending") {
       latency.answered(now - this.startedAt, now);
     }
     if (evidence === "pending") breaker.hear(this.#ticket, now);
-    else this.#judge(evidence, now);
+    else this.#report(evidence, now);
   }
 
   ended(trailers: RawHeaders, offsetMs: number, now: Millis): void {
     if (!this.#over(offsetMs, "answered", now)) return;
     if (trailers.length > 0) this.row.grpcStatus = grpcStatusIn(trailers);
-    if (!this.#isJudged) this.#judge(this.#policies.judgeTrailers(trailers), now);
+    if (!this.#isClassified) this.#report(this.#policies.classifyTrailers(trailers), now);
   }
 
   failed(error: GrapevineError, offsetMs: number, now: Millis): void {
@@ -85,7 +85,7 @@ export class Attempt {
     this.row.errorMessage = error.message;
     this.row.executed = error.executed;
     const silentMs = this.row.headMs === null ? now - this.startedAt : 0;
-    const evidence = this.#policies.judgeError(error, silentMs);
+    const evidence = this.#policies.classifyError(error, silentMs);
     if (evidence === undefined) {
       this.#abandon();
       return;
@@ -119,10 +119,10 @@ export class Attempt {
     this.target?.latency.failed(elapsedMs, now);
   }
 
-  #judge(evidence: Evidence | undefined, now: Millis): void {
+  #report(evidence: Evidence | undefined, now: Millis): void {
     if (this.target === undefined) return;
     const { breaker, latency } = this.target;
-    this.#isJudged = true;
+    this.#isClassified = true;
     if (evidence === undefined) {
       breaker.succeed(this.#ticket, now);
       return;
@@ -162,6 +162,6 @@ export class Attempt {
   }
 
   #abandon(): void {
-    if (!this.#isJudged) this.target?.breaker.abandon(this.#ticket);
+    if (!this.#isClassified) this.target?.breaker.abandon(this.#ticket);
   }
 }

@@ -12,7 +12,7 @@ import type { Millis } from "../types.ts";
 import type { MeshView } from "../view.ts";
 import type { CandidateChoice, CandidateQuestion, CandidateSearch, Tried } from "./candidates.ts";
 import { draftAttempt, draftRecord } from "./draft-record.ts";
-import { type FrontRequest, type MeshDestination, workloadOf } from "./front.ts";
+import { type MeshDestination, type OutboundRequest, workloadOf } from "./front.ts";
 import type { Retries, RetryQuestion, RoutingPolicies } from "./policy.ts";
 import { misdirected, noCandidate, unknownService } from "./refusals.ts";
 import type { RetryRule } from "./routing.ts";
@@ -79,7 +79,7 @@ export class Attempts {
   }
 
   /** Drafts the record of a request. */
-  open(id: string, request: FrontRequest): void {
+  open(id: string, request: OutboundRequest): void {
     const { clock, callerOf } = this.#options;
     this.#key = request.key;
     this.record = draftRecord(id, request, clock.wall());

@@ -3,18 +3,18 @@
  * null or empty. Released records are reused.
  */
 
-import { Spares } from "../collections/spares.ts";
+import { ObjectPool } from "../collections/object-pool.ts";
 import { RECORDED_TEXT_CHARS_MAX } from "../limits.ts";
 import type { AttemptRecord, DecisionRecord, Draft } from "../record.ts";
 import type { WallMillis } from "../types.ts";
 import type { CandidateChoice } from "./candidates.ts";
-import type { FrontRequest } from "./front.ts";
+import type { OutboundRequest } from "./front.ts";
 
 const NONE: readonly never[] = [];
 
-const spareRecords = new Spares<Draft<DecisionRecord>>();
+const spareRecords = new ObjectPool<Draft<DecisionRecord>>();
 /** Lists of one attempt. */
-const spareAttempts = new Spares<Draft<AttemptRecord>[]>();
+const spareAttempts = new ObjectPool<Draft<AttemptRecord>[]>();
 
 /** Allows the record to be reused. It must satisfy `isOrdinary`, and nothing may refer to it or its attempt any more. */
 export function releaseRecord(record: DecisionRecord): void {
@@ -24,7 +24,7 @@ export function releaseRecord(record: DecisionRecord): void {
 
 export function draftRecord(
   id: string,
-  request: FrontRequest,
+  request: OutboundRequest,
   startedWallMs: WallMillis,
 ): Draft<DecisionRecord> {
   const { head, destination } = request;

@@ -43,7 +43,7 @@ export function workloadOf(user: ProxyUser | undefined): string | undefined {
   return user?.isAuthenticated ? user.service : undefined;
 }
 
-export interface FrontRequest {
+export interface OutboundRequest {
   readonly head: RequestHead;
   readonly destination: Destination;
   /** From the grapevine-key header, which the listener has removed. */
@@ -70,7 +70,7 @@ export interface FrontRequest {
 export const NOWHERE: Destination = { kind: "outside", host: "", port: 0 };
 
 /** A request whose fields are overwritten for each use. */
-export type FrontRow = Draft<Omit<FrontRequest, "head">> & { readonly head: Draft<RequestHead> };
+export type FrontRow = Draft<Omit<OutboundRequest, "head">> & { readonly head: Draft<RequestHead> };
 
 export function blankFront(): FrontRow {
   return {
@@ -87,7 +87,7 @@ export function blankFront(): FrontRow {
   };
 }
 
-export function copyFront(from: FrontRequest, to: FrontRow): void {
+export function copyFront(from: OutboundRequest, to: FrontRow): void {
   const { head } = from;
   to.head.kind = head.kind;
   to.head.method = head.method;

@@ -8,7 +8,7 @@ import { BodyReader } from "../http/body.ts";
 import { head, REFUSED } from "../http/head.ts";
 import { MIRROR_BYTES_MAX } from "../limits.ts";
 import type { Caller } from "./caller.ts";
-import type { FrontRequest, MeshDestination } from "./front.ts";
+import type { MeshDestination, OutboundRequest } from "./front.ts";
 import type { Request } from "./request.ts";
 import type { Requests } from "./requests.ts";
 import type { Backend } from "./routing.ts";
@@ -26,8 +26,8 @@ export class Mirror implements Caller {
 
   /** The neutral head is in SCRATCH; the beginning of the body lies between `at` and `end`. */
   constructor(
-    home: Requests,
-    front: FrontRequest,
+    owner: Requests,
+    front: OutboundRequest,
     to: Backend & Pick<MeshDestination, "parent">,
     bodyKind: number,
     at: number,
@@ -42,7 +42,7 @@ export class Mirror implements Caller {
       isMirror: true,
       connection: undefined,
     };
-    this.#request = home.create(copy, this.#body, this);
+    this.#request = owner.create(copy, this.#body, this);
     this.#request.begin(at, end);
   }
 

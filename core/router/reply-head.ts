@@ -2,16 +2,16 @@
 
 import { SCRATCH } from "../bytes/arena.ts";
 import { bad, head, MORE, REFUSED } from "../http/head.ts";
-import { judgeResponse } from "../http/judge.ts";
 import { type ResponseHead, SWITCHING_PROTOCOLS } from "../http/message.ts";
+import { parseResponse } from "../http/parse.ts";
 import { NO_FIELDS } from "../http/syntax.ts";
 import { grpcHeadFields } from "../http2/grpc.ts";
 import type { Draft } from "../record.ts";
 import { FLAG_UNSIZED } from "../stream/frames.ts";
 
 /** Copies the head in a REPLY frame to SCRATCH. Returns the offset of the body, or REFUSED. */
-export function judgeReply(word: number, at: number, end: number, asksUpgrade: boolean): number {
-  const next = judgeResponse(at, end, SCRATCH);
+export function parseReply(word: number, at: number, end: number, asksUpgrade: boolean): number {
+  const next = parseResponse(at, end, SCRATCH);
   if (next === REFUSED) return REFUSED;
   if (next === MORE) return bad("an incomplete head");
   const { status, isChunked, length } = head;
@@ -21,11 +21,11 @@ export function judgeReply(word: number, at: number, end: number, asksUpgrade: b
   return status < 200 ? bad(`${status} as its final status`) : next;
 }
 
-const judged: Draft<ResponseHead> = { status: 0, reason: "", headers: NO_FIELDS, body: 0 };
+const parsed: Draft<ResponseHead> = { status: 0, reason: "", headers: NO_FIELDS, body: 0 };
 
 /** What policies see of the head in SCRATCH, until the next call. Fields matter to them only in gRPC calls. */
-export function judgedHead(): ResponseHead {
-  judged.status = head.status;
-  judged.headers = head.isGrpc ? grpcHeadFields() : NO_FIELDS;
-  return judged;
+export function parsedHead(): ResponseHead {
+  parsed.status = head.status;
+  parsed.headers = head.isGrpc ? grpcHeadFields() : NO_FIELDS;
+  return parsed;
 }

@@ -9,8 +9,8 @@ import { GrapevineError, isRequestErrorCode, type RequestErrorCode } from "../er
 import type { BodyReader } from "../http/body.ts";
 import { head, REFUSED } from "../http/head.ts";
 import { isIdempotent, isSafe } from "../http/idempotence.ts";
-import { judgeResponse } from "../http/judge.ts";
 import { type RawHeaders, type ResponseHead, SWITCHING_PROTOCOLS } from "../http/message.ts";
+import { parseResponse } from "../http/parse.ts";
 import { NO_FIELDS } from "../http/syntax.ts";
 import { joinTrace } from "../http/trace-fields.ts";
 import {
@@ -46,11 +46,11 @@ import { Attempts, type NextAttempt } from "./attempts.ts";
 import type { Caller } from "./caller.ts";
 import type { CandidateChoice, CandidateSearch } from "./candidates.ts";
 import type { ExternalHost } from "./external-hosts.ts";
-import { blankFront, copyFront, type FrontRequest, workloadOf } from "./front.ts";
+import { blankFront, copyFront, type OutboundRequest, workloadOf } from "./front.ts";
 import { DelayedEnd } from "./injected-faults.ts";
 import { Mirror } from "./mirror.ts";
 import { Outgoing } from "./outgoing.ts";
-import { judgedHead, judgeReply } from "./reply-head.ts";
+import { parsedHead, parseReply } from "./reply-head.ts";
 import type { Requests } from "./requests.ts";
 import type { DirectAnswer } from "./routing.ts";
 
@@ -76,7 +76,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   id = "";
   /** Its place among the running requests. */
   place = -1;
-  readonly #home: Requests;
+  readonly #owner: Requests;
   readonly #front = blankFront();
   readonly #attempts: Attempts;
   readonly #routes: AppliedRoutes;
@@ -92,7 +92,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   #lastHeardAt = 0 as Millis;
   #attempt: Attempt | undefined;
   /** An earlier attempt that is silent, and may still be the first to answer. */
-  #rival: Attempt | undefined;
+  #otherAttempt: Attempt | undefined;
   /** The node whose link is waited for. */
   #awaited: NodeId | undefined;
   /** The next attempt, after its delay. */
@@ -112,16 +112,16 @@ export class Request implements StreamEnd, CarrierWaiter {
   /** Of the attempt whose answer is not passed on. */
   #replaced: Stream | undefined;
 
-  constructor(home: Requests, search: CandidateSearch) {
-    const { options } = home;
-    this.#home = home;
+  constructor(owner: Requests, search: CandidateSearch) {
+    const { options } = owner;
+    this.#owner = owner;
     this.#routes = new AppliedRoutes(options);
     this.#attempts = new Attempts(options, options.services, search);
     this.#firstAttempt = new Attempt(options.policies);
   }
 
   /** The object must be new or released. `body` reads what the caller sends after its head. */
-  open(id: string, front: FrontRequest, body: BodyReader, caller: Caller): void {
+  open(id: string, front: OutboundRequest, body: BodyReader, caller: Caller): void {
     const now = this.#now();
     const { deadlineLeftMs } = front;
     this.id = id;
@@ -146,7 +146,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     this.#front.head.path = "";
     this.#firstAttempt.clear();
     this.#attempts.clear();
-    this.#home.onReleased(this);
+    this.#owner.onReleased(this);
   }
 
   /** The caller has to wait; `onRoom` follows. */
@@ -174,7 +174,7 @@ export class Request implements StreamEnd, CarrierWaiter {
       next = this.#outgoing.begin(at, end);
       if (next !== REFUSED && this.#routes.mirrors.length > 0) this.#mirror(bodyKind, at, next);
     }
-    const error = next === REFUSED ? undefined : this.#home.onBegun(this);
+    const error = next === REFUSED ? undefined : this.#owner.onBegun(this);
     if (next === REFUSED) this.cancel(new GrapevineError("bad_request", head.message));
     else if (error !== undefined) this.#fail(error);
     else if (answer !== undefined) this.#answer(answer);
@@ -187,20 +187,20 @@ export class Request implements StreamEnd, CarrierWaiter {
   }
 
   #awaitDeadline(when: Millis): void {
-    this.#deadlineTimer = this.#home.options.clock.at(when, () => this.#onDeadline());
+    this.#deadlineTimer = this.#owner.options.clock.at(when, () => this.#onDeadline());
   }
 
   #mirror(bodyKind: number, at: number, end: number): void {
     const { parent } = this.#routes;
     this.#mirrors = this.#routes.mirrors.map(
-      (to) => new Mirror(this.#home, this.#front, { ...to, parent }, bodyKind, at, end),
+      (to) => new Mirror(this.#owner, this.#front, { ...to, parent }, bodyKind, at, end),
     );
   }
 
   /** Gives the answer if the routes of the service have one themselves. */
   #applyRoutes(): DirectAnswer | undefined {
     const { connection } = this.#front;
-    const { pins } = this.#home;
+    const { pins } = this.#owner;
     const logsIn = head.hasConnectionLogin;
     const answer = this.#routes.apply(this.#front, this.#record);
     const pin = connection && (logsIn ? pins.open(connection, this.id) : pins.find(connection));
@@ -294,13 +294,13 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   onCarrier(carrier: Carrier): void {
     this.#awaited = undefined;
-    const waiting = this.#attempt?.stream === undefined ? this.#attempt : this.#rival;
+    const waiting = this.#attempt?.stream === undefined ? this.#attempt : this.#otherAttempt;
     if (waiting !== undefined) this.#open(waiting, carrier);
   }
 
   onNoCarrier(error: GrapevineError): void {
     this.#awaited = undefined;
-    const rival = this.#rival;
+    const rival = this.#otherAttempt;
     if (rival !== undefined && this.#stream !== undefined) this.#swap(rival);
     this.#onFailed(error);
   }
@@ -340,7 +340,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   /** Of two attempts, the one that speaks is the current one. The other may still wait for its link. */
   #isCurrent(stream: Stream): boolean {
     if (stream === this.#stream) return true;
-    const rival = this.#rival;
+    const rival = this.#otherAttempt;
     if (stream !== rival?.stream) return false;
     this.#swap(rival);
     return true;
@@ -349,7 +349,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   #swap(rival: Attempt): void {
     const other = this.#attempt;
     this.#resume(rival);
-    this.#rival = other;
+    this.#otherAttempt = other;
   }
 
   /** Starts a second attempt while the first is silent, if that is safe and within the budget. */
@@ -357,20 +357,20 @@ export class Request implements StreamEnd, CarrierWaiter {
     const { destination, limits } = this.#routes;
     const { head: request } = this.#front;
     const { target, stream } = attempt;
-    if (this.#rival !== undefined || stream === undefined || target === undefined) return;
+    if (this.#otherAttempt !== undefined || stream === undefined || target === undefined) return;
     // After a stall the deadline is over as well, and its timer comes later.
     if ((this.#deadlineLeft(now) ?? 1) <= 0) return;
     if (destination.kind !== "mesh" || destination.instance !== undefined) return;
     if (!isSafe(request) || !this.#outgoing.isComplete || limits.retry !== undefined) return;
     const choice = this.#attempts.hedge(destination, request, target, now);
     if (choice === undefined) return;
-    this.#rival = attempt;
+    this.#otherAttempt = attempt;
     this.#launchNext(choice, now);
   }
 
   #resume(rival: Attempt): void {
     this.#attempt = rival;
-    this.#rival = undefined;
+    this.#otherAttempt = undefined;
   }
 
   /** Gives an attempt up before it was answered; with an error, because of itself. */
@@ -387,17 +387,17 @@ export class Request implements StreamEnd, CarrierWaiter {
   }
 
   #dropRival(error?: GrapevineError): void {
-    const rival = this.#rival;
-    this.#rival = undefined;
+    const rival = this.#otherAttempt;
+    this.#otherAttempt = undefined;
     if (rival !== undefined) this.#withdraw(rival, error);
   }
 
   #addTrace(): void {
-    this.#record.traceparent = joinTrace(this.id, this.#home.options);
+    this.#record.traceparent = joinTrace(this.id, this.#owner.options);
   }
 
   #startOutside(host: string): void {
-    const { egress, self } = this.#home.options;
+    const { egress, self } = this.#owner.options;
     if (egress() === "deny") {
       const where = `${host}:${this.#front.destination.port} is outside the mesh, and this agent`;
       this.#fail(
@@ -432,28 +432,28 @@ export class Request implements StreamEnd, CarrierWaiter {
   #launch(choice: CandidateChoice | undefined, agent: NodeId, now: Millis): void {
     const row = this.#attempts.add(choice, now - this.#startedAt);
     // Starting a hedge says nothing about the first attempt.
-    if (this.#rival === undefined) this.#lastHeardAt = now;
+    if (this.#otherAttempt === undefined) this.#lastHeardAt = now;
     const attempt =
-      row.number === 1 ? this.#firstAttempt : new Attempt(this.#home.options.policies);
+      row.number === 1 ? this.#firstAttempt : new Attempt(this.#owner.options.policies);
     attempt.start(choice?.target, row, now);
     this.#attempt = attempt;
     const { attemptMs } = this.#routes.limits;
     if (attemptMs > 0) this.#limitTime(attempt, attemptMs, now);
     const parent = this.#front.isMirror === true ? undefined : this.#routes.parent;
-    const fault = choice && this.#home.options.faultAt?.(choice.target.instance, parent);
+    const fault = choice && this.#owner.options.faultAt?.(choice.target.instance, parent);
     if (fault !== undefined) {
       attempt.fault = fault;
       row.fault = fault.note;
     }
-    const carrier = fault?.carrier ?? this.#home.options.carrierTo(agent, this);
+    const carrier = fault?.carrier ?? this.#owner.options.carrierTo(agent, this);
     if (carrier === undefined) this.#awaited = agent;
     else if (carrier instanceof GrapevineError) this.#onFailed(carrier);
     else this.#open(attempt, carrier);
   }
 
   #limitTime(attempt: Attempt, attemptMs: number, now: Millis): void {
-    attempt.deadline = this.#home.options.clock.at((now + attemptMs) as Millis, () => {
-      if (this.#rival === attempt) this.#swap(attempt);
+    attempt.deadline = this.#owner.options.clock.at((now + attemptMs) as Millis, () => {
+      if (this.#otherAttempt === attempt) this.#swap(attempt);
       const what = `${this.#nameOfTarget()} did not answer completely within ${attemptMs} ms`;
       this.#breakOff(new GrapevineError("deadline_exceeded", what));
     });
@@ -462,7 +462,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   #open(attempt: Attempt, carrier: Carrier): void {
     const stream = carrier.open(this);
     const delayMs = attempt.fault?.delayMs ?? 0;
-    if (delayMs > 0) stream.end = new DelayedEnd(stream, this.#home.options.clock, delayMs);
+    if (delayMs > 0) stream.end = new DelayedEnd(stream, this.#owner.options.clock, delayMs);
     attempt.stream = stream;
     if (this.#outgoing.openStream(stream, this.#opening(attempt, carrier))) this.#caller.onRoom();
   }
@@ -485,7 +485,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   }
 
   #onInform(at: number, end: number): void {
-    if (this.#isHeadForwarded || judgeResponse(at, end, SCRATCH) < 0) return;
+    if (this.#isHeadForwarded || parseResponse(at, end, SCRATCH) < 0) return;
     const isPermit = head.status === CONTINUE;
     if (head.status >= 200 || head.status === SWITCHING_PROTOCOLS) return;
     // Another attempt may say it again.
@@ -497,14 +497,14 @@ export class Request implements StreamEnd, CarrierWaiter {
     const attempt = this.#attempt;
     if (attempt === undefined || this.#isHeadForwarded) return;
     const asksUpgrade = this.#front.head.upgrade !== undefined;
-    const next = this.#isTunnel ? at : judgeReply(word, at, end, asksUpgrade);
+    const next = this.#isTunnel ? at : parseReply(word, at, end, asksUpgrade);
     if (next < 0) {
       const what = `${this.#nameOfTarget()} sent an invalid response: ${head.message}`;
       this.#breakOff(new GrapevineError("upstream_invalid", what));
       return;
     }
     const offsetMs = now - this.#startedAt;
-    const answer = this.#isTunnel ? TUNNEL_HEAD : judgedHead();
+    const answer = this.#isTunnel ? TUNNEL_HEAD : parsedHead();
     attempt.answered(answer, offsetMs, now);
     this.#isGivenUp = (word & FLAG_GIVEN_UP) !== 0 && this.#routes.limits.retry === undefined;
     if (this.#isGivenUp) this.#record.notRetried = "a call of the instance was given up already";
@@ -596,9 +596,9 @@ export class Request implements StreamEnd, CarrierWaiter {
     }
     attempt.failed(error, now - this.#startedAt, now);
     this.#leave();
-    if (this.#rival !== undefined) {
+    if (this.#otherAttempt !== undefined) {
       if (attempt.target !== undefined) this.#attempts.note(attempt.target, error);
-      this.#resume(this.#rival);
+      this.#resume(this.#otherAttempt);
       return;
     }
     const next = this.#next(attempt, error, now);
@@ -610,7 +610,7 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   #retryLater(delayMs: number, error: GrapevineError, now: Millis): void {
     const when = (now + delayMs) as Millis;
-    this.#timer = this.#home.options.clock.at(when, () => this.#retry(error));
+    this.#timer = this.#owner.options.clock.at(when, () => this.#retry(error));
   }
 
   #launchNext(choice: CandidateChoice, now: Millis): void {
@@ -649,7 +649,7 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   /** Asks another instance after an answer of 5xx; false if the answer is to be passed on. */
   #replace(attempt: Attempt, stream: Stream, now: Millis): boolean {
-    const rival = this.#rival;
+    const rival = this.#otherAttempt;
     if (rival !== undefined) {
       if (attempt.target !== undefined) this.#attempts.note(attempt.target, undefined);
       this.#discard(attempt, stream, now);
@@ -724,7 +724,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   #tellChain(now: Millis): void {
     const { traceparent } = this.#record;
     const isGivenUp = this.#isGivenUp || this.#attempts.isGivenUp;
-    if (isGivenUp && traceparent !== null) this.#home.options.chains?.giveUp(traceparent, now);
+    if (isGivenUp && traceparent !== null) this.#owner.options.chains?.giveUp(traceparent, now);
   }
 
   #finish(
@@ -753,7 +753,7 @@ export class Request implements StreamEnd, CarrierWaiter {
       if (!this.#isHeadForwarded && outcome === "failed") record.status = error.status;
     }
     this.#outgoing.release();
-    this.#home.onFinished(this, record);
+    this.#owner.onFinished(this, record);
   }
 
   /** The status with which a gRPC call ends for its caller. */
@@ -767,7 +767,7 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   /** For an attempt that does not need its link any more. */
   #stopWaiting(): void {
-    if (this.#awaited !== undefined) this.#home.options.stopWaiting(this.#awaited, this);
+    if (this.#awaited !== undefined) this.#owner.options.stopWaiting(this.#awaited, this);
     this.#awaited = undefined;
   }
 
@@ -793,6 +793,6 @@ export class Request implements StreamEnd, CarrierWaiter {
   }
 
   #now(): Millis {
-    return this.#home.options.clock.now();
+    return this.#owner.options.clock.now();
   }
 }

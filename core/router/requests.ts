@@ -4,7 +4,7 @@
  * candidates.ts; the rules for retries are in policies/.
  */
 
-import { Spares } from "../collections/spares.ts";
+import { ObjectPool } from "../collections/object-pool.ts";
 import { GrapevineError } from "../errors.ts";
 import type { BodyReader } from "../http/body.ts";
 import { REQUESTS_IN_FLIGHT_MAX } from "../limits.ts";
@@ -20,7 +20,7 @@ import type { CallChains } from "./call-chains.ts";
 import type { Caller } from "./caller.ts";
 import { CandidateSearch } from "./candidates.ts";
 import { ConnectionPins } from "./connection-pins.ts";
-import type { FrontRequest } from "./front.ts";
+import type { OutboundRequest } from "./front.ts";
 import type { FaultAt } from "./injected-faults.ts";
 import type { BreakerState } from "./policy.ts";
 import { Request } from "./request.ts";
@@ -81,7 +81,7 @@ export class Requests {
   readonly #running: Request[] = [];
   readonly #ids: Random;
   readonly #search: CandidateSearch;
-  readonly #spares = new Spares<Request>();
+  readonly #spares = new ObjectPool<Request>();
   #checkTimer: Timer | undefined;
 
   constructor(options: RequestsOptions) {
@@ -110,14 +110,14 @@ export class Requests {
   }
 
   /** Returns a request with a copy of `front`; its `begin` starts it. */
-  create(front: FrontRequest, body: BodyReader, caller: Caller): Request {
+  create(front: OutboundRequest, body: BodyReader, caller: Caller): Request {
     const request = this.#spares.take() ?? new Request(this, this.#search);
     request.open(createRequestId(this.#ids), this.#declared(front), body, caller);
     return request;
   }
 
   /** Turns the destination into a service if it is a declared server outside the mesh. */
-  #declared(front: FrontRequest): FrontRequest {
+  #declared(front: OutboundRequest): OutboundRequest {
     const { destination } = front;
     if (destination.kind === "mesh") return front;
     const { routing, namespace } = this.options;

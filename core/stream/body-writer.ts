@@ -6,7 +6,7 @@
 import { copyBytes, endLine, literal, SCRATCH, writeHex, writeLiteral } from "../bytes/arena.ts";
 import { BODY_CHUNKED, BODY_NONE, BODY_SIZED } from "../http/body.ts";
 import { bad, REFUSED } from "../http/head.ts";
-import { judgeCarriedTrailers } from "../http/judge.ts";
+import { parseCarriedTrailers } from "../http/parse.ts";
 import type { Conn } from "../sockets.ts";
 import { FLAG_END, FLAG_TRAILERS } from "./frames.ts";
 
@@ -64,7 +64,7 @@ export class BodyWriter {
 
 function appendChunk(word: number, at: number, end: number, to: number): number {
   if ((word & FLAG_TRAILERS) !== 0) {
-    const fieldsEnd = judgeCarriedTrailers(at, end, writeLiteral(LAST_CHUNK, to));
+    const fieldsEnd = parseCarriedTrailers(at, end, writeLiteral(LAST_CHUNK, to));
     return fieldsEnd === REFUSED ? REFUSED : endLine(fieldsEnd);
   }
   const length = end - at;

@@ -15,7 +15,7 @@ import { CloneSightings } from "./clone-sightings.ts";
 import type { DirectoryOptions, DirectoryOutput } from "./contract.ts";
 import type { OwnerDocument } from "./document.ts";
 import { HEAD_PART, type Statement } from "./document-codec.ts";
-import { faultOfInstance, instanceKey, type OwnContent } from "./document-fields.ts";
+import { instanceKey, type OwnContent, validateInstance } from "./document-fields.ts";
 import { FingerprintTree } from "./fingerprint-tree.ts";
 import { partsOver } from "./lease.ts";
 import { OwnStatements } from "./own-statements.ts";
@@ -74,7 +74,7 @@ export class Directory {
    * Sets what this node offers. The certificate overrides name, zone and region if it contains
    * them; instances that it does not allow are reported and left out. The change is visible in this
    * node's own view immediately. It is published immediately if nothing was published recently,
-   * otherwise within publishIntervalMs. Content that faultOfOwnContent rejects for more than a
+   * otherwise within publishIntervalMs. Content that validateOwnContent rejects for more than a
    * single instance is an assertion failure. To register an instance as failing from the start,
    * call setFailing first.
    */
@@ -342,11 +342,11 @@ export class Directory {
     const verdict = checkCertificate(self, content.certificate);
     const certificate = readCertificate(content.certificate);
     const instances = content.instances.filter((entry) => {
-      const fault = faultOfInstance(entry);
+      const problem = validateInstance(entry);
       const mayOffer = !verdict.ok || verdict.mayOffer(entry.namespace, entry.name);
-      if (fault === undefined && mayOffer) return true;
+      if (problem === undefined && mayOffer) return true;
       const reason =
-        fault ??
+        problem ??
         `this node's certificate does not let it offer ${entry.namespace}/${entry.name}; issue ` +
           `one with --services`;
       out.report?.({ kind: "not_offered", instance: instanceKey(entry), reason });

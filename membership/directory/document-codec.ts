@@ -27,13 +27,13 @@ import type { NodeId, WallMillis } from "../../core/types.ts";
 import type { InstanceEntry, OwnerDocument, VitalsDocument } from "./document.ts";
 import {
   EPOCH_MAX,
-  faultOfContent,
-  faultOfLease,
-  faultOfOrder,
   instanceKey,
   isInstanceKey,
   type OwnContent,
   SEQ_MAX,
+  validateContent,
+  validateLease,
+  validateOrder,
 } from "./document-fields.ts";
 
 const SHARDS_MAX = 16;
@@ -114,8 +114,8 @@ export function readStatement(message: Uint8Array, hash: string): Statement | st
   if (!isWhole(v, 255) || v < FORMAT_VERSION) return "unknown format version";
   if (!isNodeId(owner)) return "owner is not a node identity";
   if (!isWhole(part, PART_MAX)) return "part is not known";
-  const fault = faultOfOrder(fields);
-  if (fault !== undefined) return fault;
+  const problem = validateOrder(fields);
+  if (problem !== undefined) return problem;
   const epoch = fields["epoch"] as number;
   const seq = fields["seq"] as number;
   const head = { owner: internalize(owner), part, epoch, seq, hash, message };
@@ -125,7 +125,7 @@ export function readStatement(message: Uint8Array, hash: string): Statement | st
 }
 
 /** Verifies signature and certificate of a statement; returns the reason if they are invalid. */
-export function faultOfProof(
+export function validateProof(
   statement: Statement,
   verifier: Verifier,
   check: OwnerCheck,
@@ -153,9 +153,9 @@ export function faultOfProof(
     : `its certificate does not let it offer ${foreign.namespace}/${foreign.name}`;
 }
 
-/** The fault of bytes that are not a statement of any version. */
+/** The problem of bytes that are not a statement of any version. */
 export const NOT_A_STATEMENT = "not a signed statement";
-/** The fault of a statement that was not signed by its owner. */
+/** The problem of a statement that was not signed by its owner. */
 export const FORGED = "its signature is not by its owner";
 
 export interface OwnHead {
@@ -202,9 +202,9 @@ export function divideInstances(
 }
 
 /** The reason why the content could not be published; undefined if it could. Call before setOwn. */
-export function faultOfOwnContent(content: OwnContent): string | undefined {
-  const fault = faultOfContent({ ...content });
-  if (fault !== undefined) return fault;
+export function validateOwnContent(content: OwnContent): string | undefined {
+  const problem = validateContent({ ...content });
+  if (problem !== undefined) return problem;
   return divideInstances(content) === "too_large"
     ? `the registrations of one agent must fit into ${SHARDS_MAX} documents of ` +
         `${DOCUMENT_BYTES_MAX / 1024} KiB; use fewer or shorter tags`
@@ -241,8 +241,8 @@ function readOwner(
   head: StatementHead,
   fields: Readonly<Record<string, unknown>>,
 ): OwnerStatement | string {
-  const fault = faultOfLease(fields) ?? faultOfContent(fields);
-  if (fault !== undefined) return fault;
+  const problem = validateLease(fields) ?? validateContent(fields);
+  if (problem !== undefined) return problem;
   const shardSeqs = fields["shards"];
   if (!isShardList(shardSeqs, head.part)) return "shards are not a list of seqs";
   const instances = fields["instances"] as readonly (InstanceEntry & { failing?: unknown })[];

@@ -1,7 +1,7 @@
 /**
  * Validation of each field in a directory document. The same rules apply to documents received from
  * a peer and to those this agent is about to publish, so that an agent never signs what others
- * would refuse. Each function returns a description of the first fault, or undefined.
+ * would refuse. Each function returns a description of the first problem, or undefined.
  */
 import {
   ACTOR_HOSTINGS_PER_AGENT_MAX,
@@ -48,19 +48,19 @@ export function isInstanceKey(value: unknown): value is string {
   return parts.length === 3 && parts.every(isLabel);
 }
 
-export function faultOfOrder(fields: Readonly<Record<string, unknown>>): string | undefined {
+export function validateOrder(fields: Readonly<Record<string, unknown>>): string | undefined {
   if (!isWhole(fields["epoch"], EPOCH_MAX)) return "epoch is not a whole number in range";
   if (!isWhole(fields["seq"], SEQ_MAX)) return "seq is not a whole number in range";
   return undefined;
 }
 
-export function faultOfLease(fields: Readonly<Record<string, unknown>>): string | undefined {
+export function validateLease(fields: Readonly<Record<string, unknown>>): string | undefined {
   if (!isWhole(fields["nonce"], NONCE_MAX)) return "nonce is not a whole number in range";
   if (!isWhole(fields["notAfter"], WALL_MS_MAX)) return "notAfter is not a time in milliseconds";
   return undefined;
 }
 
-export function faultOfContent(fields: Readonly<Record<string, unknown>>): string | undefined {
+export function validateContent(fields: Readonly<Record<string, unknown>>): string | undefined {
   const { name, bind, link, zone, region, labels, version, certificate, instances } = fields;
   if (typeof name !== "string" || !isLabel(name)) return "name is not a DNS label";
   if (!isHostPort(bind)) return "bind is not HOST:PORT";
@@ -73,15 +73,15 @@ export function faultOfContent(fields: Readonly<Record<string, unknown>>): strin
   if (!isReason(fields["maintenance"])) return "maintenance is not a short string";
   if (!Array.isArray(instances)) return "instances is not a list";
   if (instances.length > INSTANCES_MAX) return `more than ${INSTANCES_MAX} instances`;
-  return faultOfInstances(instances);
+  return validateInstances(instances);
 }
 
-function faultOfInstances(instances: readonly unknown[]): string | undefined {
+function validateInstances(instances: readonly unknown[]): string | undefined {
   const seen = new Set<string>();
   for (const [at, instance] of instances.entries()) {
     if (!isRecord(instance)) return `instance ${at} is not a map`;
-    const fault = faultOfEntry(instance);
-    if (fault !== undefined) return `instance ${at}: ${fault}`;
+    const problem = validateEntry(instance);
+    if (problem !== undefined) return `instance ${at}: ${problem}`;
     const key = instanceKey(instance as unknown as InstanceEntry);
     if (seen.has(key)) return `instance ${key} is listed twice`;
     seen.add(key);
@@ -89,12 +89,12 @@ function faultOfInstances(instances: readonly unknown[]): string | undefined {
   return undefined;
 }
 
-/** The fault of a single instance, for callers that prefer to leave it out. */
-export function faultOfInstance(entry: InstanceEntry): string | undefined {
-  return faultOfEntry({ ...entry });
+/** The problem of a single instance, for callers that prefer to leave it out. */
+export function validateInstance(entry: InstanceEntry): string | undefined {
+  return validateEntry({ ...entry });
 }
 
-function faultOfEntry(fields: Readonly<Record<string, unknown>>): string | undefined {
+function validateEntry(fields: Readonly<Record<string, unknown>>): string | undefined {
   const { namespace, name, id, protocol, ports, address, version, weight, tags } = fields;
   if (typeof namespace !== "string" || !isLabel(namespace)) return "namespace is not a DNS label";
   if (typeof name !== "string" || !isLabel(name)) return "name is not a DNS label";

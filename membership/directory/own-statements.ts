@@ -11,12 +11,12 @@ import type { Millis, NodeId, WallMillis } from "../../core/types.ts";
 import type { InstanceEntry, OwnerDocument } from "./document.ts";
 import {
   divideInstances,
-  faultOfOwnContent,
   HEAD_PART,
   type StatementOrder,
   signOwnerPart,
   signVitalsPart,
   VITALS_PART,
+  validateOwnContent,
 } from "./document-codec.ts";
 import { instanceKey, type OwnContent, SEQ_MAX } from "./document-fields.ts";
 import { PublishPace } from "./publish-pace.ts";
@@ -68,8 +68,8 @@ export class OwnStatements {
 
   /** Returns true, and schedules a publication, if the content has changed. */
   setContent(content: OwnContent, now: Millis): boolean {
-    const fault = faultOfOwnContent(content);
-    assert(fault === undefined, `publishable registrations: ${fault}`);
+    const problem = validateOwnContent(content);
+    assert(problem === undefined, `publishable registrations: ${problem}`);
     const bytes = new Uint8Array(encode(content));
     if (this.#content !== undefined && isEqual(bytes, this.#contentBytes)) return false;
     this.#content = content;

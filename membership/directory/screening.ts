@@ -12,10 +12,10 @@ import type { DirectoryOptions, DirectoryOutput } from "./contract.ts";
 import {
   compareOrder,
   FORGED,
-  faultOfProof,
   HEAD_PART,
   NOT_A_STATEMENT,
   type Statement,
+  validateProof,
 } from "./document-codec.ts";
 import type { FingerprintTree } from "./fingerprint-tree.ts";
 import { isLeaseOver } from "./lease.ts";
@@ -98,11 +98,11 @@ export class Screening {
     const order = stored === undefined ? 1 : compareOrder(statement, stored);
     if (order === 0) return "known";
     if (order < 0) return "ignored";
-    const fault = faultOfProof(statement, verifier, checkCertificate);
-    if (fault !== undefined) {
+    const problem = validateProof(statement, verifier, checkCertificate);
+    if (problem !== undefined) {
       // The check depends on clocks and trusted roots, and both may be corrected.
-      this.#refuse(hash, owner, fault, now, out, fault !== FORGED);
-      return fault === FORGED ? "forged" : "refused";
+      this.#refuse(hash, owner, problem, now, out, problem !== FORGED);
+      return problem === FORGED ? "forged" : "refused";
     }
     if (statement.kind === "owner") this.#noteCertified(owner, out);
     const obstacle = this.#obstacle(statement, stored, wall);

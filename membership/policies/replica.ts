@@ -14,7 +14,7 @@ import { Quarantine } from "../directory/quarantine.ts";
 import { decodePolicyPacket, encodePolicyPacket } from "./packets.ts";
 import { PolicyStore } from "./policy-store.ts";
 import { ReadableVersions } from "./readable-versions.ts";
-import { faultOfPolicy, type PolicyStatement, readPolicy } from "./statement.ts";
+import { type PolicyStatement, readPolicy, validatePolicy } from "./statement.ts";
 
 export interface PolicyReplicaOptions {
   readonly random: Random;
@@ -121,7 +121,7 @@ export class PolicyReplica {
   faultOf(statement: PolicyStatement): string | undefined {
     if (this.store.noveltyOf(statement) === "full") return "the mesh holds too many policies";
     const { verifier, checkCertificate } = this.#options;
-    return faultOfPolicy(statement, verifier, checkCertificate);
+    return validatePolicy(statement, verifier, checkCertificate);
   }
 
   /** Stores valid statements that this agent has accepted, and forwards them to other agents. */
@@ -220,17 +220,17 @@ export class PolicyReplica {
       // Decoded messages are views into the packet; copy them so that storing one does not retain
       // it all.
       const statement = readPolicy(new Uint8Array(message));
-      const fault =
+      const problem =
         typeof statement === "string" ? statement : this.#obstacle(statement, now, wall);
-      if (fault === undefined && typeof statement !== "string") {
+      if (problem === undefined && typeof statement !== "string") {
         this.#put(statement, out);
         fresh.push(statement);
         continue;
       }
       from.charge(WASTE_COST_BYTES);
-      if (fault === undefined || fault === OLD) continue;
-      if (typeof statement !== "string") this.#refuse(statement, fault, now);
-      out.refused(fault);
+      if (problem === undefined || problem === OLD) continue;
+      if (typeof statement !== "string") this.#refuse(statement, problem, now);
+      out.refused(problem);
     }
     this.#passOn(fresh, from.id, out);
     this.#plan(now);

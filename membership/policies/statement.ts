@@ -184,7 +184,7 @@ export function readSigned(signed: Uint8Array): SignedPolicy | string {
 /**
  * Verifies the signatures and certificates of a statement; returns the reason if they are invalid.
  */
-export function faultOfPolicy(
+export function validatePolicy(
   statement: PolicyStatement,
   verifier: Verifier,
   check: OwnerCheck,
@@ -193,8 +193,8 @@ export function faultOfPolicy(
   if (!verifyEnvelope(signed, signer, verifier)) return "not signed by the operator it names";
   if (!verifyEnvelope(message, acceptedBy, verifier))
     return "the receipt is not signed by the agent it names";
-  const fault = faultOfSigner(statement, check, acceptedAt);
-  if (fault !== undefined || acceptedBy === signer) return fault;
+  const problem = validateSigner(statement, check, acceptedAt);
+  if (problem !== undefined || acceptedBy === signer) return problem;
   const verdict = check(acceptedBy, acceptorCertificate, acceptedAt);
   return verdict.ok ? undefined : (verdict.reason ?? "the agent's certificate is not acceptable");
 }
@@ -202,7 +202,7 @@ export function faultOfPolicy(
 /**
  * Checks that the signer's certificate was valid at that time and permits policies for the object.
  */
-export function faultOfSigner(
+export function validateSigner(
   { signer, certificate, kind, namespace, name }: SignedPolicy,
   check: OwnerCheck,
   at: WallMillis,

@@ -1,7 +1,7 @@
 /** Enforces AccessPolicy objects at this agent's instances and actors, before any other policy. */
 
 import { GrapevineError } from "../../core/errors.ts";
-import type { Arrival, ArrivalPolicy } from "../../core/inbound/arrival.ts";
+import type { InboundPolicy, InboundRequest } from "../../core/inbound/inbound-policy.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import { shortCaller } from "../../core/trust/callers.ts";
 import type { ServiceKey } from "../../core/types.ts";
@@ -23,7 +23,7 @@ export interface AccessReport {
 
 const PATH_CHARS_MAX = 200;
 
-export class AccessControl implements ArrivalPolicy {
+export class AccessControl implements InboundPolicy {
   readonly #report: ((report: AccessReport) => void) | undefined;
   readonly seen: SeenCallers;
   #table = new AccessTable([]);
@@ -53,7 +53,7 @@ export class AccessControl implements ArrivalPolicy {
     return this.#table.find(service) !== undefined;
   }
 
-  judge({ service, caller: id, head }: Arrival): GrapevineError | undefined {
+  check({ service, caller: id, head }: InboundRequest): GrapevineError | undefined {
     const { enforced, trial } = this.#table.find(service) ?? {};
     const caller = shortCaller(id);
     const what = () => describe(head);
@@ -70,7 +70,7 @@ export class AccessControl implements ArrivalPolicy {
     return undefined;
   }
 
-  reconsider({ service, caller: id, head }: Arrival): GrapevineError | undefined {
+  reconsider({ service, caller: id, head }: InboundRequest): GrapevineError | undefined {
     const caller = shortCaller(id);
     const verdict = this.#table.find(service)?.enforced?.judge(caller, head);
     if (verdict === undefined || verdict.isAdmitted) return undefined;
@@ -84,7 +84,7 @@ function denial(service: ServiceKey, what: string, caller: string): GrapevineErr
 }
 
 /** The path without the query, which may contain secrets. */
-function describe({ kind, method, path }: Arrival["head"]): string {
+function describe({ kind, method, path }: InboundRequest["head"]): string {
   if (kind === "tcp") return "a connection";
   if (kind === "actor") return `calls of ${method}`;
   const [place = ""] = path.slice(0, PATH_CHARS_MAX).split("?");

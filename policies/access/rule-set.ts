@@ -3,7 +3,7 @@
  * otherwise, a matching `allow` admits it; otherwise, it is refused. The rules that apply to a
  * caller are determined once, so a request only costs one lookup unless they have conditions on it.
  */
-import type { ArrivedHead } from "../../core/inbound/arrival.ts";
+import type { ArrivedHead } from "../../core/inbound/inbound-policy.ts";
 import { readingsOf } from "./path-readings.ts";
 import { type AccessRule, matchesCaller, matchesRequest } from "./rules.ts";
 

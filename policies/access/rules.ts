@@ -1,11 +1,11 @@
 /** The rules of AccessPolicy objects, and whether they match a request. */
 
-import type { ArrivedHead } from "../../core/inbound/arrival.ts";
+import type { ArrivedHead } from "../../core/inbound/inbound-policy.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { compileWildcard, matchesWildcard } from "../../core/wildcard.ts";
 import { ACCESS_POLICY_FIELDS, ACCESS_RULE } from "../documents/access-policies.ts";
-import type { Fault } from "../documents/schema.ts";
+import type { Problem } from "../documents/schema.ts";
 import { meantPath } from "./meant-path.ts";
 
 type Condition = (text: string) => boolean;
@@ -51,8 +51,8 @@ function readRules(
 ): AccessRule[] {
   if (!Array.isArray(items)) return [];
   return items.flatMap((item, at) => {
-    const faults: Fault[] = [];
-    ACCESS_RULE(item, [], faults);
+    const problems: Problem[] = [];
+    ACCESS_RULE(item, [], problems);
     const known = { action, name: `AccessPolicy ${namespace}/${name}, ${action} ${at + 1}` };
     const everything = {
       conditions: "everything",
@@ -60,7 +60,7 @@ function readRules(
       methods: undefined,
       paths: undefined,
     };
-    if (faults.length > 0) return action === "deny" ? [{ ...known, ...everything }] : [];
+    if (problems.length > 0) return action === "deny" ? [{ ...known, ...everything }] : [];
     const { from, methods, paths } = item as Partial<Record<string, readonly string[] | null>>;
     // An `allow` without conditions is what remains of a `from` whose entries were all removed.
     const isBlank = [from, methods, paths].includes(null) || !(from ?? methods ?? paths);

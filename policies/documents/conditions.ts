@@ -1,10 +1,10 @@
 /** Conditions on headers and query parameters, in routes and other policies. */
-import { faultOfPattern } from "./pattern.ts";
+import { validatePattern } from "./pattern.ts";
 import { HEADER_NAME, headerValue } from "./references.ts";
 import { type Blame, choice, list, object, type Schema } from "./schema.ts";
 
 export function blamePattern(source: unknown, blame: Blame, field: string): void {
-  const fault = faultOfPattern(source as string);
+  const fault = validatePattern(source as string);
   if (fault !== undefined) blame(fault, field);
 }
 

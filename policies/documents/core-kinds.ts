@@ -20,10 +20,10 @@ const SERVICE_PORT = object({
   ...unchecked("name", "targetPort", "protocol", "appProtocol", "nodePort"),
 });
 
-const portNumbers = list((value, path, faults) => {
+const portNumbers = list((value, path, problems) => {
   const port = isRecord(value) ? value["port"] : undefined;
-  if (port === undefined) faults.push({ path, message: "port is missing" });
-  else PORT(port, [...path, "port"], faults);
+  if (port === undefined) problems.push({ path, message: "port is missing" });
+  else PORT(port, [...path, "port"], problems);
 }, PORTS);
 
 export const SERVICE = lenient(
@@ -37,9 +37,9 @@ export const SERVICE = lenient(
     ...unchecked("externalTrafficPolicy", "internalTrafficPolicy", "trafficDistribution"),
     ...unchecked("publishNotReadyAddresses"),
   }),
-  (value, path, faults) => {
+  (value, path, problems) => {
     if (isRecord(value) && !isAbsent(value["ports"])) {
-      portNumbers(value["ports"], [...path, "ports"], faults);
+      portNumbers(value["ports"], [...path, "ports"], problems);
     }
   },
 );

@@ -38,10 +38,10 @@ const HOP_FIELDS = [
   ...["transfer-encoding", "upgrade"],
 ];
 
-const CHANGEABLE_NAME: Schema = (value, path, faults) => {
-  HEADER_NAME(value, path, faults);
+const CHANGEABLE_NAME: Schema = (value, path, problems) => {
+  HEADER_NAME(value, path, problems);
   if (!HOP_FIELDS.includes(String(value).toLowerCase())) return;
-  faults.push({ path, message: `${value} is set by every proxy and cannot be changed` });
+  problems.push({ path, message: `${value} is set by every proxy and cannot be changed` });
 };
 
 const HEADERS = list(
@@ -191,19 +191,22 @@ function filters(fields: Readonly<Record<string, Schema>>): Schema {
     }
   });
   const all = list(filter, { max: 16 });
-  return shaped({ item: filter }, (value, path, faults) => {
-    const count = faults.length;
-    all(value, path, faults);
-    if (faults.length > count) return;
+  return shaped({ item: filter }, (value, path, problems) => {
+    const count = problems.length;
+    all(value, path, problems);
+    if (problems.length > count) return;
     const seen = new Set<string>();
     for (const [at, { type }] of (value as { type: string }[]).entries()) {
       if (seen.has(type) && !REPEATABLE.includes(type)) {
-        faults.push({ path: [...path, at, "type"], message: `${type} may appear once in a rule` });
+        problems.push({
+          path: [...path, at, "type"],
+          message: `${type} may appear once in a rule`,
+        });
       }
       seen.add(type);
     }
     if (seen.has("RequestRedirect") && seen.has("URLRewrite")) {
-      faults.push({ path, message: "RequestRedirect and URLRewrite exclude each other" });
+      problems.push({ path, message: "RequestRedirect and URLRewrite exclude each other" });
     }
   });
 }

@@ -12,7 +12,7 @@ import { FAULT_KIND, INJECTED_FAULT } from "./injected-faults.ts";
 import { RATE_LIMIT } from "./rate-limits.ts";
 import { NAMESPACE, OBJECT_NAME } from "./references.ts";
 import { GRPC_ROUTE, HTTP_ROUTE, TCP_ROUTE, TLS_ROUTE } from "./routes.ts";
-import { anything, type Fault, isAbsent, labels, object, type Schema, text } from "./schema.ts";
+import { anything, isAbsent, labels, object, type Problem, type Schema, text } from "./schema.ts";
 import { SERVICE_POLICY } from "./service-policies.ts";
 
 export const GATEWAY_GROUP = "gateway.networking.k8s.io";
@@ -90,8 +90,8 @@ const METADATA = {
 } as const;
 
 /** Returns all errors in an object; none if this version fully supports it. */
-export function faultsOf(input: unknown): readonly Fault[] {
-  const faults: Fault[] = [];
+export function problemsOf(input: unknown): readonly Problem[] {
+  const faults: Problem[] = [];
   if (!isRecord(input)) {
     return [{ path: [], message: "must be an object with apiVersion, kind and metadata" }];
   }
@@ -125,7 +125,7 @@ export function faultsOf(input: unknown): readonly Fault[] {
  */
 export function isEnforceable(object: PolicyObject): boolean {
   const { kind } = object;
-  return kind === "AccessPolicy" || kind === "Secret" || faultsOf(object).length === 0;
+  return kind === "AccessPolicy" || kind === "Secret" || problemsOf(object).length === 0;
 }
 
 /** Returns undefined if there is no such kind. */

@@ -16,7 +16,7 @@ export function compilePattern(source: string): Pattern {
 }
 
 /** Returns what is wrong with the pattern, or undefined. */
-export function faultOfPattern(source: string): string | undefined {
+export function validatePattern(source: string): string | undefined {
   try {
     compilePattern(source);
     return undefined;

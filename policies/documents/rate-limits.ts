@@ -20,9 +20,9 @@ export function quantity(input: unknown): number {
   return Number(digits) * (UNITS[unit] ?? 1);
 }
 
-const BYTES: Schema = (value, path, faults) => {
+const BYTES: Schema = (value, path, problems) => {
   if (quantity(value) >= 1) return;
-  faults.push({ path, message: "must be a number of bytes such as 65536, 512Ki or 10Mi" });
+  problems.push({ path, message: "must be a number of bytes such as 65536, 512Ki or 10Mi" });
 };
 
 const KEYS = ["header", "caller", "source"];

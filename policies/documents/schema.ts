@@ -6,7 +6,7 @@ import { isRecord } from "../../core/trust/fields.ts";
 
 export type Path = readonly (string | number)[];
 
-export interface Fault {
+export interface Problem {
   readonly path: Path;
   readonly message: string;
   /** The name of the last field of the path is wrong, not its value. */
@@ -16,7 +16,7 @@ export interface Fault {
   readonly known?: readonly string[];
 }
 
-type Check = (value: unknown, path: Path, faults: Fault[]) => void;
+type Check = (value: unknown, path: Path, problems: Problem[]) => void;
 
 /** The parts of a schema, for those who walk it. */
 interface Shape {
@@ -45,50 +45,50 @@ export function shaped(shape: Shape, check: Check): Schema {
 
 /** Only checks `required`. The review of an object reports what else `strict` finds. */
 export function lenient(strict: Schema, required: Check = anything): Schema {
-  return shaped({ strict }, (value, path, faults) => required(value, path, faults));
+  return shaped({ strict }, (value, path, problems) => required(value, path, problems));
 }
 
-export function faultsIn(schema: Schema, value: unknown, path: Path = []): readonly Fault[] {
-  const faults: Fault[] = [];
-  schema(value, path, faults);
-  return faults;
+export function problemsIn(schema: Schema, value: unknown, path: Path = []): readonly Problem[] {
+  const problems: Problem[] = [];
+  schema(value, path, problems);
+  return problems;
 }
 
 /** `what` completes "must be ...". */
 export function text(what: string, form: RegExp, lengthMax: number): Schema {
-  return (value, path, faults) => {
+  return (value, path, problems) => {
     if (typeof value !== "string") {
-      faults.push({ path, message: `must be a string, not ${typeName(value)}` });
+      problems.push({ path, message: `must be a string, not ${typeName(value)}` });
     } else if (value.length > lengthMax) {
-      faults.push({ path, message: `has ${value.length} characters; the limit is ${lengthMax}` });
+      problems.push({ path, message: `has ${value.length} characters; the limit is ${lengthMax}` });
     } else if (!form.test(value)) {
-      faults.push({ path, message: `must be ${what}, not ${quoted(value)}` });
+      problems.push({ path, message: `must be ${what}, not ${quoted(value)}` });
     }
   };
 }
 
 export function integer(min: number, max: number): Schema {
-  return (value, path, faults) => {
+  return (value, path, problems) => {
     if (typeof value !== "number" || !Number.isInteger(value)) {
-      faults.push({ path, message: `must be a whole number, not ${typeName(value)}` });
+      problems.push({ path, message: `must be a whole number, not ${typeName(value)}` });
     } else if (value < min || value > max) {
-      faults.push({ path, message: `must be from ${min} to ${max}, not ${value}` });
+      problems.push({ path, message: `must be from ${min} to ${max}, not ${value}` });
     }
   };
 }
 
-export const boolean: Schema = (value, path, faults) => {
+export const boolean: Schema = (value, path, problems) => {
   if (typeof value === "boolean") return;
-  faults.push({ path, message: `must be true or false, not ${typeName(value)}` });
+  problems.push({ path, message: `must be true or false, not ${typeName(value)}` });
 };
 
 export function choice(...known: readonly (string | number)[]): Schema {
-  return shaped({ choices: known }, (value, path, faults) => {
+  return shaped({ choices: known }, (value, path, problems) => {
     if (known.includes(value as string)) return;
     const words = known.map(String);
     const message = `must be ${listed(words)}, not ${quoted(value)}`;
     const word = typeof value === "object" ? typeName(value) : String(value);
-    faults.push({ path, message, word, known: words });
+    problems.push({ path, message, word, known: words });
   });
 }
 
@@ -100,43 +100,48 @@ export interface ListBounds {
 }
 
 export function list(item: Schema, { min = 0, max, unique }: ListBounds): Schema {
-  return shaped({ item }, (value, path, faults) => {
+  return shaped({ item }, (value, path, problems) => {
     if (!Array.isArray(value)) {
-      faults.push({ path, message: `must be a list, not ${typeName(value)}` });
+      problems.push({ path, message: `must be a list, not ${typeName(value)}` });
       return;
     }
     if (value.length < min || value.length > max) {
-      faults.push({ path, message: `must have ${min} to ${max} items, not ${value.length}` });
+      problems.push({ path, message: `must have ${min} to ${max} items, not ${value.length}` });
       return;
     }
-    for (const [at, entry] of value.entries()) item(entry, [...path, at], faults);
-    if (unique !== undefined) checkUnique(value, unique, path, faults);
+    for (const [at, entry] of value.entries()) item(entry, [...path, at], problems);
+    if (unique !== undefined) checkUnique(value, unique, path, problems);
   });
 }
 
-function checkUnique(items: readonly unknown[], field: string, path: Path, faults: Fault[]): void {
+function checkUnique(
+  items: readonly unknown[],
+  field: string,
+  path: Path,
+  problems: Problem[],
+): void {
   const seen = new Set<unknown>();
   for (const [at, item] of items.entries()) {
     const value = isRecord(item) ? item[field] : undefined;
     if (value === undefined) continue;
     if (seen.has(value)) {
       const message = `${quoted(value)} is a duplicate; each ${field} may appear once`;
-      faults.push({ path: [...path, at, field], message });
+      problems.push({ path: [...path, at, field], message });
     }
     seen.add(value);
   }
 }
 
 /** A map from any names to strings. */
-export const labels: Schema = (value, path, faults) => {
+export const labels: Schema = (value, path, problems) => {
   if (!isRecord(value)) {
-    faults.push({ path, message: `must be an object, not ${typeName(value)}` });
+    problems.push({ path, message: `must be an object, not ${typeName(value)}` });
     return;
   }
   for (const [key, entry] of Object.entries(value)) {
     if (typeof entry === "string") continue;
     const message = `must be a string, not ${typeName(entry)}; put it in quotes`;
-    faults.push({ path: [...path, key], message });
+    problems.push({ path: [...path, key], message });
   }
 };
 
@@ -147,25 +152,26 @@ export function object(
   ...rules: readonly Rule[]
 ): Schema {
   const known = Object.keys(fields);
-  return shaped({ fields }, (value, path, faults) => {
+  return shaped({ fields }, (value, path, problems) => {
     if (!isRecord(value)) {
-      faults.push({ path, message: `must be an object, not ${typeName(value)}` });
+      problems.push({ path, message: `must be an object, not ${typeName(value)}` });
       return;
     }
-    const count = faults.length;
+    const count = problems.length;
     for (const [key, entry] of Object.entries(value)) {
       const check = Object.hasOwn(fields, key) ? fields[key] : undefined;
       if (check === undefined) {
         const message = `unknown field; known: ${known.join(", ")}`;
-        faults.push({ path: [...path, key], message, isName: true, word: key, known });
-      } else if (entry !== null) check(entry, [...path, key], faults);
+        problems.push({ path: [...path, key], message, isName: true, word: key, known });
+      } else if (entry !== null) check(entry, [...path, key], problems);
     }
     for (const key of required) {
-      if (isAbsent(value[key])) faults.push({ path, message: `${key} is missing` });
+      if (isAbsent(value[key])) problems.push({ path, message: `${key} is missing` });
     }
     // Rules only run if all fields have valid types.
-    if (faults.length > count) return;
-    const blame: Blame = (message, ...field) => faults.push({ path: [...path, ...field], message });
+    if (problems.length > count) return;
+    const blame: Blame = (message, ...field) =>
+      problems.push({ path: [...path, ...field], message });
     for (const rule of rules) rule(value, blame);
   });
 }

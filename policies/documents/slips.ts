@@ -1,9 +1,9 @@
 /**
  * Finds what a schema permits, but would admit more than its author meant. New objects are refused
- * for it. `faultsOf` does not report it, so that stored objects stay in force.
+ * for it. `problemsOf` does not report it, so that stored objects stay in force.
  */
 import { isRecord } from "../../core/trust/fields.ts";
-import type { Fault, Path } from "./schema.ts";
+import type { Path, Problem } from "./schema.ts";
 
 /** Fields whose absence means "none", so that leaving them blank widens nothing. */
 const MAY_BE_BLANK = [
@@ -14,12 +14,12 @@ const MAY_BE_BLANK = [
 const WIDE_IF_EMPTY = ["matches", "headers", "queryParams", "hostnames", "kinds", "addresses"];
 
 /** `input` still has its null fields. */
-export function slipsOf(input: unknown): readonly Fault[] {
+export function slipsOf(input: unknown): readonly Problem[] {
   if (!isRecord(input) || input["apiVersion"] === "v1") return [];
   return slipsIn(input["spec"], ["spec"]);
 }
 
-function slipsIn(value: unknown, path: Path): Fault[] {
+function slipsIn(value: unknown, path: Path): Problem[] {
   const message = slipAt(value, path);
   if (message !== undefined) return [{ path, message, isName: true }];
   if (Array.isArray(value)) return value.flatMap((item, at) => slipsIn(item, [...path, at]));

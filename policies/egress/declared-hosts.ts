@@ -5,7 +5,7 @@ import type { ExternalHost, ExternalHosts, ExternalTls } from "../../core/router
 import type { RegisteredProtocol, ServiceKey } from "../../core/types.ts";
 import { authorityIn, configMapOf } from "../documents/certificate-authority.ts";
 import { EXTERNAL_HOST_KIND, type ExternalHostSpec } from "../documents/external-hosts.ts";
-import { faultsOf } from "../documents/kinds.ts";
+import { problemsOf } from "../documents/kinds.ts";
 import { compareAge, PolicyIndex } from "../documents/policy-index.ts";
 
 /** Of the only instance that such a service has. */
@@ -27,7 +27,7 @@ export class DeclaredHosts implements ExternalHosts {
 
   constructor(documents: readonly PolicyDocument[]) {
     const declared = documents
-      .filter(({ kind, object }) => kind === EXTERNAL_HOST_KIND && faultsOf(object).length === 0)
+      .filter(({ kind, object }) => kind === EXTERNAL_HOST_KIND && problemsOf(object).length === 0)
       .sort(compareAge);
     const index = new PolicyIndex(declared.length === 0 ? [] : documents);
     this.all = declared.map((document) => hostOf(document, index));

@@ -17,7 +17,7 @@ import {
   hasEnded,
   type InjectedFaultSpec,
 } from "../documents/injected-faults.ts";
-import { faultsOf, OWN_GROUP } from "../documents/kinds.ts";
+import { OWN_GROUP, problemsOf } from "../documents/kinds.ts";
 import { targetsOf } from "../documents/targets.ts";
 
 export interface ActiveFault {
@@ -57,7 +57,7 @@ export class FaultInjection {
     const wall = this.#options.wall();
     this.#faults = [...documents]
       .filter((document) => isInjectedFault(document) && !hasEnded(document, wall))
-      .filter((document) => former.has(document) || faultsOf(document.object).length === 0)
+      .filter((document) => former.has(document) || problemsOf(document.object).length === 0)
       .map((document) => former.get(document) ?? this.#read(document));
   }
 

@@ -7,7 +7,7 @@ import type { PolicyIndex } from "../documents/policy-index.ts";
 import type { Route } from "../routes/route.ts";
 import type { ParentRef } from "../routes/specs.ts";
 import { ANY_HOST, commonHosts } from "./hostnames.ts";
-import type { Fault, Listener } from "./listeners.ts";
+import type { Listener, Problem } from "./listeners.ts";
 import { readNamespaceRule } from "./namespace-rules.ts";
 import { admits } from "./namespaces.ts";
 
@@ -39,7 +39,7 @@ export function attach(
   ref: ParentRef,
   listeners: readonly Listener[],
   index: PolicyIndex,
-): readonly Attachment[] | Fault {
+): readonly Attachment[] | Problem {
   const { sectionName, port } = ref;
   const { namespace, kind } = route.document;
   const parent = parentOf(ref, namespace, index);

@@ -7,9 +7,9 @@ import { GATEWAY_TLS } from "../documents/gateway-tls.ts";
 import { GATEWAY_GROUP } from "../documents/kinds.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import { PORT } from "../documents/references.ts";
-import { faultsIn, type Path } from "../documents/schema.ts";
+import { type Path, problemsIn } from "../documents/schema.ts";
 import { isGranted } from "./grants.ts";
-import type { Fault } from "./listeners.ts";
+import type { Problem } from "./listeners.ts";
 
 interface AuthorityRef {
   readonly group?: string;
@@ -29,7 +29,7 @@ export interface ClientCheck {
 export interface ClientDemand {
   readonly check: ClientCheck;
   /** A dangling reference. */
-  readonly fault: Fault | undefined;
+  readonly problem: Problem | undefined;
   /** Set if it is unclear what the Gateway requires. No client is accepted then. */
   readonly slip: string | undefined;
 }
@@ -48,12 +48,12 @@ export function clientDemandOf(
   const own = fieldsAt(tls, "frontend.perPort.*").find(
     ({ value }) => valueAt(value, "port") === port,
   );
-  const slip = faultsIn(GATEWAY_TLS, tls).find(({ path }) =>
+  const slip = problemsIn(GATEWAY_TLS, tls).find(({ path }) =>
     mayHideCheck(path, tls, port, own !== undefined),
   );
   if (slip !== undefined) {
     const place = ["spec", "tls", ...slip.path].join(".");
-    return { check: NOBODY, fault: undefined, slip: `${place}: ${slip.message}` };
+    return { check: NOBODY, problem: undefined, slip: `${place}: ${slip.message}` };
   }
   const validation =
     valueAt(own?.value, "tls.validation") ?? valueAt(tls, "frontend.default.validation");
@@ -62,8 +62,8 @@ export function clientDemandOf(
     isReadable(value) ? authorityOf(value, gateway, index) : [],
   );
   const authorities = found.filter((each) => typeof each === "string");
-  const fault = found.find((each) => typeof each !== "string");
-  return { check: { authorities, isOptional: isOptional(validation) }, fault, slip: undefined };
+  const problem = found.find((each) => typeof each !== "string");
+  return { check: { authorities, isOptional: isOptional(validation) }, problem, slip: undefined };
 }
 
 /** Whether a mistake at this path of `tls` may keep a validation from applying to the port. */
@@ -76,7 +76,7 @@ function mayHideCheck(path: Path, tls: unknown, port: number, hasOwn: boolean): 
   if (section !== "perPort" || at === undefined) return true;
   const entry = fieldsAt(tls, "frontend.perPort.*").find((each) => each.path.at(-1) === at);
   const named = valueAt(entry?.value, "port");
-  return named === port || faultsIn(PORT, named).length > 0;
+  return named === port || problemsIn(PORT, named).length > 0;
 }
 
 /** Whether any port accepts clients without a valid certificate. */
@@ -103,7 +103,7 @@ function authorityOf(
   ref: AuthorityRef,
   gateway: PolicyDocument,
   index: PolicyIndex,
-): string | Fault {
+): string | Problem {
   const { kind = "ConfigMap", namespace: home = gateway.namespace, name } = ref;
   if (!isConfigMapRef(ref)) {
     const message = `${kind} ${name} is not a ConfigMap`;

@@ -4,18 +4,18 @@ import { type Condition, dated } from "../documents/condition.ts";
 import { GATEWAY_GROUP } from "../documents/kinds.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import { isRoute, Route } from "../routes/route.ts";
-import { faultOfRoute } from "../routes/route-fault.ts";
+import { validateRoute } from "../routes/route-problem.ts";
 import { attach, parentOf } from "./attachment.ts";
 import { hasOptionalChecks } from "./client-certificates.ts";
 import { gatewayOf, isAllowed } from "./listener-sets.ts";
 import {
   addressesOf,
-  type Fault,
-  faultOfGateway,
   type GatewaySpec,
   isListening,
   type Listener,
   listenersOf,
+  type Problem,
+  validateGateway,
 } from "./listeners.ts";
 
 export const GATEWAY_CONTROLLER = "grapevine.dev/gateway";
@@ -47,11 +47,12 @@ export function controllerOf(gateway: PolicyDocument, index: PolicyIndex): strin
 export function gatewayClassStatus(document: PolicyDocument) {
   const { parametersRef } = document.object["spec"] as { readonly parametersRef?: unknown };
   const message = "parametersRef is not supported";
-  const fault = parametersRef === undefined ? undefined : { reason: "InvalidParameters", message };
-  return { conditions: [dated(verdict("Accepted", fault), document)] };
+  const problem =
+    parametersRef === undefined ? undefined : { reason: "InvalidParameters", message };
+  return { conditions: [dated(verdict("Accepted", problem), document)] };
 }
 
-const LISTENERS_NOT_VALID: Fault = {
+const LISTENERS_NOT_VALID: Problem = {
   reason: "ListenersNotValid",
   message: "see the conditions of the listeners",
 };
@@ -65,18 +66,18 @@ export function gatewayStatus(
   const { addresses: asked = [] } = document.object["spec"] as GatewaySpec;
   const { addresses, unusable } = hosts;
   const wanted = asked.filter(({ value = "" }) => value !== "" && !unusable.includes(value));
-  const fault = faultOfGateway(document);
+  const problem = validateGateway(document);
   const all = listenersOf(document, index);
   const listeners = all.filter(({ owner }) => owner === document);
   const isAnyOpen = listeners.some(isListening);
-  const unserved = faultOfHosts(document, hosts);
-  const acceptance = verdict("Accepted", fault ?? (isAnyOpen ? undefined : LISTENERS_NOT_VALID));
+  const unserved = validateHosts(document, hosts);
+  const acceptance = verdict("Accepted", problem ?? (isAnyOpen ? undefined : LISTENERS_NOT_VALID));
   const areAllOpen = listeners.every(isListening);
   const isBound = addresses.length > 0 && isAnyOpen;
   return {
     addresses: isBound ? boundAddresses(addressesOf(document).length, wanted, addresses) : [],
     conditions: [
-      areAllOpen || fault !== undefined ? acceptance : { ...acceptance, ...LISTENERS_NOT_VALID },
+      areAllOpen || problem !== undefined ? acceptance : { ...acceptance, ...LISTENERS_NOT_VALID },
       verdict("Programmed", isAnyOpen ? unserved : { ...LISTENERS_NOT_VALID, reason: "Invalid" }),
       ...(hasOptionalChecks(document) ? [SERVES_ANYBODY] : []),
     ].map((condition) => dated(condition, document)),
@@ -96,9 +97,9 @@ export function listenerSetStatus(
   const gateway = gatewayOf(document, index);
   const all = gateway === undefined ? [] : listenersOf(gateway, index);
   const listeners = all.filter(({ owner }) => owner === document);
-  const fault = faultOfSet(document, gateway, index);
-  const invalid = fault ?? (listeners.some(isListening) ? undefined : LISTENERS_NOT_VALID);
-  const unserved = gateway && faultOfHosts(gateway, hostsOf(gateway));
+  const problem = validateSet(document, gateway, index);
+  const invalid = problem ?? (listeners.some(isListening) ? undefined : LISTENERS_NOT_VALID);
+  const unserved = gateway && validateHosts(gateway, hostsOf(gateway));
   return {
     conditions: [verdict("Accepted", invalid), verdict("Programmed", invalid ?? unserved)].map(
       (condition) => dated(condition, document),
@@ -107,11 +108,11 @@ export function listenerSetStatus(
   };
 }
 
-function faultOfSet(
+function validateSet(
   set: PolicyDocument,
   gateway: PolicyDocument | undefined,
   index: PolicyIndex,
-): Fault | undefined {
+): Problem | undefined {
   if (gateway === undefined) {
     return { reason: "ParentNotAccepted", message: "the Gateway in parentRef does not exist" };
   }
@@ -119,15 +120,15 @@ function faultOfSet(
     const message = `allowedListeners of the Gateway does not allow ListenerSets from ${set.namespace}`;
     return { reason: "NotAllowed", message };
   }
-  const fault = faultOfGateway(gateway);
-  return fault && { ...fault, reason: "ParentNotAccepted" };
+  const problem = validateGateway(gateway);
+  return problem && { ...problem, reason: "ParentNotAccepted" };
 }
 
 /** Returns why a Gateway with valid listeners is not being served. */
-function faultOfHosts(
+function validateHosts(
   gateway: PolicyDocument,
   { addresses, unusable }: GatewayHosts,
-): Fault | undefined {
+): Problem | undefined {
   if (addresses.length === 0) {
     const message = "no live agent with the label gateway=true has a certificate that permits it";
     return { reason: "NoResources", message };
@@ -142,12 +143,12 @@ function listenerStatus(
   listeners: readonly Listener[],
   documents: readonly PolicyDocument[],
   index: PolicyIndex,
-  unserved: Fault | undefined,
+  unserved: Problem | undefined,
 ) {
   const { owner, spec, kinds, protocolFault, conflict, referenceFault } = listener;
   // Gateways and ListenerSets use different reasons for the same condition.
   const reason = (owner.kind === "ListenerSet" ? conflict?.reason : undefined) ?? "Invalid";
-  const closed: Fault = { reason, message: "the listener is invalid" };
+  const closed: Problem = { reason, message: "the listener is invalid" };
   return {
     name: spec.name,
     supportedKinds: kinds.map((kind) => ({ group: GATEWAY_GROUP, kind })),
@@ -161,15 +162,15 @@ function listenerStatus(
   };
 }
 
-function conflicted(conflict: Fault | undefined): Condition {
+function conflicted(conflict: Problem | undefined): Condition {
   const type = "Conflicted";
   if (conflict !== undefined) return { type, status: "True", ...conflict };
   return { type, status: "False", reason: "NoConflicts", message: "" };
 }
 
-function verdict(type: string, fault: Fault | undefined): Condition {
-  if (fault === undefined) return { type, status: "True", reason: type, message: "" };
-  return { type, status: "False", ...fault };
+function verdict(type: string, problem: Problem | undefined): Condition {
+  if (problem === undefined) return { type, status: "True", reason: type, message: "" };
+  return { type, status: "False", ...problem };
 }
 
 /** Counts accepted routes, even if the listener itself is not accepted. */
@@ -182,7 +183,7 @@ function attachedRoutes(
   const routes = documents.filter(isRoute).map((document) => new Route(document));
   return routes.filter(
     (route) =>
-      faultOfRoute(route) === undefined &&
+      validateRoute(route) === undefined &&
       (route.spec.parentRefs ?? []).some((ref) => {
         const { namespace } = route.document;
         if (parentOf(ref, namespace, index) !== listener.owner) return false;

@@ -52,7 +52,7 @@ export interface GatewaySpec {
   readonly infrastructure?: { readonly parametersRef?: KindRef };
 }
 
-export interface Fault {
+export interface Problem {
   readonly reason: string;
   readonly message: string;
 }
@@ -71,9 +71,9 @@ export interface Listener {
   readonly secrets: readonly string[];
   /** Undefined if clients need no certificate. */
   readonly clientCheck: ClientCheck | undefined;
-  readonly protocolFault: Fault | undefined;
-  readonly conflict: Fault | undefined;
-  readonly referenceFault: Fault | undefined;
+  readonly protocolFault: Problem | undefined;
+  readonly conflict: Problem | undefined;
+  readonly referenceFault: Problem | undefined;
 }
 
 const ADDRESS_TYPES: readonly (string | undefined)[] = [undefined, "IPAddress", "Hostname"];
@@ -91,7 +91,7 @@ export function addressesOf(gateway: PolicyDocument): readonly string[] {
 }
 
 /** Why none of the Gateway's listeners can be opened, regardless of their own configuration. */
-export function faultOfGateway(gateway: PolicyDocument): Fault | undefined {
+export function validateGateway(gateway: PolicyDocument): Problem | undefined {
   const { addresses = [], infrastructure } = gateway.object["spec"] as GatewaySpec;
   const { type } = addresses.find((each) => !ADDRESS_TYPES.includes(each.type)) ?? {};
   if (type !== undefined) {
@@ -123,7 +123,10 @@ function shareAddress(one: PolicyDocument, other: PolicyDocument): boolean {
 }
 
 /** A port checks all its clients in one way, which would admit those of the other Gateway. */
-function takenPort({ spec, clientCheck }: Listener, older: readonly Listener[]): Fault | undefined {
+function takenPort(
+  { spec, clientCheck }: Listener,
+  older: readonly Listener[],
+): Problem | undefined {
   if (clientCheck === undefined) return undefined;
   const rival = older.find(
     (other) =>
@@ -178,7 +181,7 @@ function readListener(
       unknown === undefined
         ? "reason" in secrets
           ? secrets
-          : clients?.fault
+          : clients?.problem
         : { reason: "InvalidRouteKinds", message: `${unknown.kind} cannot be attached here` },
   };
 }
@@ -186,7 +189,7 @@ function readListener(
 /** Whether the listener may serve requests. */
 export function isListening(listener: Listener): boolean {
   const { gateway, protocolFault, conflict, spec, secrets } = listener;
-  if ((faultOfGateway(gateway) ?? protocolFault ?? conflict) !== undefined) return false;
+  if ((validateGateway(gateway) ?? protocolFault ?? conflict) !== undefined) return false;
   return !endsTls(spec) || secrets.length > 0;
 }
 
@@ -203,7 +206,7 @@ function protocolFaultOf(
   protocol: string,
   spec: ListenerSpec,
   clients: ClientDemand | undefined,
-): Fault | undefined {
+): Problem | undefined {
   const { tls } = spec;
   if (KINDS[protocol] === undefined) {
     const message = `${protocol} is not supported; use ${Object.keys(KINDS).join(", ")}`;
@@ -224,7 +227,7 @@ function protocolFaultOf(
   return undefined;
 }
 
-function conflictOf(spec: ListenerSpec, all: readonly ListenerSpec[]): Fault | undefined {
+function conflictOf(spec: ListenerSpec, all: readonly ListenerSpec[]): Problem | undefined {
   for (const other of all) {
     if (other === spec || other.port !== spec.port) continue;
     // HTTPS and TLS listeners can share a port, because the client's SNI distinguishes them.
@@ -245,10 +248,10 @@ function secretsOf(
   spec: ListenerSpec,
   owner: PolicyDocument,
   index: PolicyIndex,
-): Fault | { readonly names: readonly string[] } {
+): Problem | { readonly names: readonly string[] } {
   if (!endsTls(spec)) return { names: [] };
   const refs = spec.tls?.certificateRefs ?? [];
-  const invalid = (message: string): Fault => ({ reason: "InvalidCertificateRef", message });
+  const invalid = (message: string): Problem => ({ reason: "InvalidCertificateRef", message });
   if (refs.length === 0)
     return invalid(`certificateRefs is missing; ${spec.protocol} needs a certificate`);
   const names: string[] = [];

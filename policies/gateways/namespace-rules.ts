@@ -1,7 +1,7 @@
 /** Reads which namespaces a Gateway accepts, in the way that admits less if there is a slip. */
 import { isRecord } from "../../core/trust/fields.ts";
 import { LABEL_SELECTOR } from "../documents/label-selector.ts";
-import { faultsIn, isAbsent } from "../documents/schema.ts";
+import { isAbsent, problemsIn } from "../documents/schema.ts";
 import type { NamespaceRule } from "./namespaces.ts";
 
 const NONE: NamespaceRule = { from: "None" };
@@ -10,7 +10,7 @@ const NONE: NamespaceRule = { from: "None" };
 export function readNamespaceRule(given: unknown, usual: "Same" | "None"): NamespaceRule {
   const { from = usual, selector } = isRecord(given) ? given : {};
   if (from !== "Selector" && !isOverruledSelector(given)) return { from } as NamespaceRule;
-  if (faultsIn(LABEL_SELECTOR, selector).length > 0) return NONE;
+  if (problemsIn(LABEL_SELECTOR, selector).length > 0) return NONE;
   return { from: "Selector", selector } as NamespaceRule;
 }
 

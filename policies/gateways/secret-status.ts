@@ -1,18 +1,21 @@
 /** Whether Gateways can use a Secret. */
 import type { PolicyDocument } from "../../core/policy.ts";
 import { dated } from "../documents/condition.ts";
-import type { Fault } from "./listeners.ts";
+import type { Problem } from "./listeners.ts";
 
 const ACCEPTED = { reason: "Accepted", message: "" };
 
 /** `excluded`: gateway agents that may read the Secret, but for which it is not encrypted. */
 export function secretStatus(secret: PolicyDocument, excluded: readonly string[]) {
-  const { reason, message } = faultOf(secret, excluded) ?? ACCEPTED;
+  const { reason, message } = validateSecret(secret, excluded) ?? ACCEPTED;
   const status = reason === ACCEPTED.reason ? "True" : "False";
   return { conditions: [dated({ type: "Accepted", status, reason, message }, secret)] };
 }
 
-function faultOf({ object }: PolicyDocument, excluded: readonly string[]): Fault | undefined {
+function validateSecret(
+  { object }: PolicyDocument,
+  excluded: readonly string[],
+): Problem | undefined {
   if (object["type"] === "kubernetes.io/tls" && object["isCertificate"] !== true) {
     const message =
       "tls.crt and tls.key are not a certificate and its key; Gateways cannot use them";

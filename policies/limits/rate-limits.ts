@@ -6,7 +6,7 @@
  */
 
 import { GrapevineError } from "../../core/errors.ts";
-import type { Arrival, ArrivalPolicy } from "../../core/inbound/arrival.ts";
+import type { InboundPolicy, InboundRequest } from "../../core/inbound/inbound-policy.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import { KeyedBuckets } from "../../core/rate/keyed-buckets.ts";
 import type { SharedNumbers } from "../../core/rate/shared-numbers.ts";
@@ -16,7 +16,7 @@ import type { Addressed } from "../../core/stream/opening-extension.ts";
 import { Pacer } from "../../core/stream/pacer.ts";
 import type { Millis, ServiceKey } from "../../core/types.ts";
 import { durationMs } from "../documents/duration.ts";
-import { faultsOf, OWN_GROUP } from "../documents/kinds.ts";
+import { OWN_GROUP, problemsOf } from "../documents/kinds.ts";
 import { quantity } from "../documents/rate-limits.ts";
 import { targetsOf } from "../documents/targets.ts";
 import type { SharedLimit } from "./exchange.ts";
@@ -69,8 +69,8 @@ export interface LimitCount {
 
 /** One limit of one policy for one service. */
 interface Quota extends SharedLimit {
-  /** Returns why the arrival exceeds the limit; undefined if it does not. */
-  judge(arrival: Arrival, now: Millis): string | undefined;
+  /** Returns why the request exceeds the limit; undefined if it does not. */
+  check(request: InboundRequest, now: Millis): string | undefined;
   /** Set for limits on bytes, which delay traffic instead of refusing it. */
   readonly pacer?: Pacer;
 }
@@ -85,7 +85,7 @@ interface Enforced {
   refusal: GrapevineError | undefined;
 }
 
-export class RateLimits implements ArrivalPolicy {
+export class RateLimits implements InboundPolicy {
   readonly #options: RateLimitOptions;
   #services = new Map<ServiceKey, Enforced[]>();
 
@@ -98,7 +98,7 @@ export class RateLimits implements ArrivalPolicy {
     const former = [...this.#services.values()].flat();
     const services = new Map<ServiceKey, Enforced[]>();
     for (const document of documents) {
-      if (!isRateLimit(document) || faultsOf(document.object).length > 0) continue;
+      if (!isRateLimit(document) || problemsOf(document.object).length > 0) continue;
       for (const service of targetsOf(document)) {
         const known = former.find((each) => each.document === document && each.service === service);
         const list = services.get(service) ?? [];
@@ -128,10 +128,10 @@ export class RateLimits implements ArrivalPolicy {
     return this.#services.has(service);
   }
 
-  judge(arrival: Arrival, now: Millis): GrapevineError | undefined {
-    for (const limit of this.#services.get(arrival.service) ?? []) {
+  check(request: InboundRequest, now: Millis): GrapevineError | undefined {
+    for (const limit of this.#services.get(request.service) ?? []) {
       for (const quota of limit.quotas) {
-        const why = quota.judge(arrival, now);
+        const why = quota.check(request, now);
         if (why === undefined) continue;
         limit.refused += 1;
         if (limit.isDryRun) continue;
@@ -213,7 +213,7 @@ export class RateLimits implements ArrivalPolicy {
       giveTokens: (wanted, now) => bucketAt(now).share(wanted, rate(), now),
       takeTokens: (count, now) => bucketAt(now).add(count, rate(), now),
       sharers: () => sharersOf(service),
-      judge: (_arrival, now) => {
+      check: (_request, now) => {
         meter.count();
         const allowed = rate();
         const bucket = bucketAt(now);
@@ -247,11 +247,11 @@ export class RateLimits implements ArrivalPolicy {
       whole: undefined,
       need: (now) => meter.perMs(now) * intervalMs,
       sharers: () => sharersOf(service),
-      judge: (arrival, now) => {
+      check: (request, now) => {
         meter.count();
         const part = KEY_SLACK * requests * exchange.partOf(name);
         const allowed = { perMs: part / intervalMs, burst: Math.max(2, part) };
-        const waitMs = buckets.take(keyOf(arrival, per), 1, allowed, now);
+        const waitMs = buckets.take(keyOf(request, per), 1, allowed, now);
         if (waitMs === 0) return undefined;
         const what = `${service} takes ${requests} requests per ${interval} from each ${whose}`;
         return `${what}; ${retryAfter(waitMs, intervalMs)}`;
@@ -287,7 +287,7 @@ export class RateLimits implements ArrivalPolicy {
         return meter.perMs(now) * intervalMs * (isHoldingBack ? 2 : 1);
       },
       sharers: () => sharersOf(service),
-      judge: () => undefined,
+      check: () => undefined,
       pacer,
     };
   }
@@ -307,7 +307,7 @@ export class RateLimits implements ArrivalPolicy {
         return hasRefused ? 2 * inFlight + 1 : inFlight;
       },
       sharers: () => sharersOf(service),
-      judge: (_arrival, now) => {
+      check: (_request, now) => {
         const allowed = Math.round(concurrent * exchange.partOf(name));
         if (inFlightAt(service) < allowed) return undefined;
         refusedAt = now;
@@ -338,7 +338,10 @@ function retryAfter(waitMs: number, intervalMs: number): string {
 }
 
 /** Requests without the header share one limit. */
-function keyOf({ head, caller, peer }: Arrival, per: NonNullable<RateLimitSpec["per"]>): string {
+function keyOf(
+  { head, caller, peer }: InboundRequest,
+  per: NonNullable<RateLimitSpec["per"]>,
+): string {
   if (per.header !== undefined) return head.field(per.header.toLowerCase()) ?? "";
   if (per.caller !== undefined) return caller;
   const address = head.field("x-forwarded-for")?.split(",").at(-1)?.trim() ?? "";

@@ -1,7 +1,7 @@
 /** What a review finds in an object. */
-import type { Fault, Path } from "../documents/schema.ts";
+import type { Path, Problem } from "../documents/schema.ts";
 
-export interface Finding extends Fault {
+export interface Finding extends Problem {
   /** An error refuses a new object. Stored objects stay in force, and their status shows both. */
   readonly severity: "error" | "warning";
 }

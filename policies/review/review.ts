@@ -1,6 +1,6 @@
 /**
  * Finds what the schemas permit, but would admit more than its author meant, or has no effect.
- * `faultsOf` reports none of it, because a stored object that fails there goes out of force.
+ * `problemsOf` reports none of it, because a stored object that fails there goes out of force.
  */
 import type { PolicyObject } from "../../core/policy.ts";
 import type { Field } from "../documents/fields.ts";
@@ -9,7 +9,7 @@ import { reviewConfigMap, reviewData, reviewService } from "./core-kinds.ts";
 import type { Finding } from "./finding.ts";
 import { reviewGateway, reviewGatewayClass, reviewGrant, reviewListeners } from "./gateways.ts";
 import { reviewRequestRoute, reviewStreamRoute } from "./routes.ts";
-import { strictFaultsOf } from "./strict-schemas.ts";
+import { strictProblemsOf } from "./strict-schemas.ts";
 import {
   reviewExternalHost,
   reviewFault,
@@ -40,12 +40,12 @@ const REVIEWS: ReadonlyMap<unknown, Review> = new Map([
   ["ConfigMap", reviewConfigMap],
 ]);
 
-/** Takes a new object that has passed `faultsOf`, or a stored object of any shape. */
+/** Takes a new object that has passed `problemsOf`, or a stored object of any shape. */
 export function reviewOf(object: PolicyObject): readonly Finding[] {
   // Core kinds protect nothing, and Kubernetes keeps adding fields to them.
   const severity = object["apiVersion"] === "v1" ? "warning" : "error";
   return [
-    ...strictFaultsOf(object).map((fault): Finding => ({ ...fault, severity })),
+    ...strictProblemsOf(object).map((fault): Finding => ({ ...fault, severity })),
     ...(REVIEWS.get(object["kind"])?.({ path: [], value: object }) ?? []),
   ];
 }

@@ -1,19 +1,19 @@
-/** Checks the parts of an object that `faultsOf` takes as they are. */
+/** Checks the parts of an object that `problemsOf` takes as they are. */
 import type { PolicyObject } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { schemaOfKind } from "../documents/kinds.ts";
-import { type Fault, faultsIn, isAbsent, type Path, type Schema } from "../documents/schema.ts";
+import { isAbsent, type Path, type Problem, problemsIn, type Schema } from "../documents/schema.ts";
 
-export function strictFaultsOf(object: PolicyObject): readonly Fault[] {
+export function strictProblemsOf(object: PolicyObject): readonly Problem[] {
   const { kind } = object;
   return faultsBelow(typeof kind === "string" ? schemaOfKind(kind) : undefined, object, []);
 }
 
-function faultsBelow(schema: Schema | undefined, value: unknown, path: Path): readonly Fault[] {
+function faultsBelow(schema: Schema | undefined, value: unknown, path: Path): readonly Problem[] {
   if (schema === undefined || isAbsent(value)) return [];
   const { strict, fields = {}, item } = schema;
   if (strict !== undefined) {
-    return [...faultsIn(strict, value, path), ...faultsBelow(strict, value, path)];
+    return [...problemsIn(strict, value, path), ...faultsBelow(strict, value, path)];
   }
   if (Array.isArray(value))
     return value.flatMap((each, at) => faultsBelow(item, each, [...path, at]));

@@ -12,7 +12,7 @@ import type { RouteTable, Routing } from "../../core/router/routing.ts";
 import type { Random } from "../../core/seams.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { ServiceDeclaration } from "../../core/view.ts";
-import { faultsOf } from "../documents/kinds.ts";
+import { problemsOf } from "../documents/kinds.ts";
 import { DeclaredHosts } from "../egress/declared-hosts.ts";
 import { backendsOf, declareServices, isService } from "../services/declarations.ts";
 import { isRoute, ROUTE_KINDS, Route } from "./route.ts";
@@ -168,7 +168,7 @@ export class CompiledRouting implements Routing {
   #understand(document: PolicyDocument, former: CompiledRouting | undefined): Route | undefined {
     const known = former === undefined ? undefined : former.#routes.get(document);
     const route =
-      known ?? (faultsOf(document.object).length === 0 ? new Route(document) : undefined);
+      known ?? (problemsOf(document.object).length === 0 ? new Route(document) : undefined);
     if (route !== undefined) this.#routes.set(document, route);
     return route;
   }

@@ -11,7 +11,7 @@ import {
 } from "../../core/router/service-settings.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { durationMs } from "../documents/duration.ts";
-import { faultsOf, OWN_GROUP } from "../documents/kinds.ts";
+import { OWN_GROUP, problemsOf } from "../documents/kinds.ts";
 import { targetsOf } from "../documents/targets.ts";
 import { headerConditions, headersFit } from "../routes/conditions.ts";
 import { RequestFacts } from "../routes/request-facts.ts";
@@ -113,7 +113,7 @@ export function compareAge(one: PolicyDocument, other: PolicyDocument): number {
  * then apply.
  */
 function readSettings(document: PolicyDocument): ServiceSettings | undefined {
-  if (faultsOf(document.object).length > 0) return undefined;
+  if (problemsOf(document.object).length > 0) return undefined;
   const { namespace, name, object } = document;
   const spec = object["spec"] as ServicePolicySpec;
   const { locality = {}, retryBudget = {}, slowStart } = spec;

@@ -6,7 +6,7 @@ import { SERVICE_PROTOCOLS } from "../../core/types.ts";
 import { MEMBERSHIP_PRESETS } from "../../membership/detector/config.ts";
 import { LATENCY_MODELS } from "../network/latency.ts";
 import type { PlanEvent } from "./event.ts";
-import { DRIFT_PPM_MAX, faultOfEvents } from "./event-check.ts";
+import { DRIFT_PPM_MAX, validateEvents } from "./event-check.ts";
 import * as values from "./values.ts";
 import { AMOUNT, COUNT, optional, type Rule, type Rules, SHARE } from "./values.ts";
 
@@ -77,19 +77,19 @@ const WIRE: Rules = {
 };
 
 /** The reason why a value is not a valid plan; undefined if it is. */
-export function faultOfPlan(value: unknown): string | undefined {
+export function validatePlan(value: unknown): string | undefined {
   if (!values.isObject(value)) return "it is not an object";
   if (value["version"] !== PLAN_VERSION) return `"version" is not ${PLAN_VERSION}`;
-  const fault = values.faultOfFields(value, PLAN);
+  const fault = values.validateFields(value, PLAN);
   if (fault !== undefined) return fault;
   const bounds = { nodes: value["nodes"] as number, zones: value["zones"] as number };
   return (
-    values.faultOfFields(value["membership"], membershipRules(), "membership.") ??
-    faultOfNetwork(value["network"], bounds.zones) ??
-    values.faultOfFields(value["workload"], WORKLOAD, "workload.") ??
-    faultOfEvents(value["events"], bounds) ??
-    faultOfWire(value["wire"], value["events"] as readonly PlanEvent[]) ??
-    faultOfBroken(value["broken"] ?? [], bounds.nodes)
+    values.validateFields(value["membership"], membershipRules(), "membership.") ??
+    validateNetwork(value["network"], bounds.zones) ??
+    values.validateFields(value["workload"], WORKLOAD, "workload.") ??
+    validateEvents(value["events"], bounds) ??
+    validateWire(value["wire"], value["events"] as readonly PlanEvent[]) ??
+    validateBroken(value["broken"] ?? [], bounds.nodes)
   );
 }
 
@@ -98,7 +98,7 @@ function membershipRules(): Rules {
   return Object.fromEntries(names.map((name) => [name, optional(AMOUNT)]));
 }
 
-function faultOfNetwork(value: unknown, zones: number): string | undefined {
+function validateNetwork(value: unknown, zones: number): string | undefined {
   const isTable = (table: unknown) =>
     Array.isArray(table) &&
     table.length >= zones &&
@@ -113,29 +113,29 @@ function faultOfNetwork(value: unknown, zones: number): string | undefined {
     gossipDuplicates: SHARE,
     gossipLateMs: AMOUNT,
   };
-  const fault = values.faultOfFields(value, rules, "network.");
+  const fault = values.validateFields(value, rules, "network.");
   if (fault !== undefined) return fault;
   const { sameZone, otherZone } = value as Record<string, unknown>;
   return (
-    values.faultOfFields(sameZone, PATH, "network.sameZone.") ??
-    values.faultOfFields(otherZone, PATH, "network.otherZone.")
+    values.validateFields(sameZone, PATH, "network.sameZone.") ??
+    values.validateFields(otherZone, PATH, "network.otherZone.")
   );
 }
 
-function faultOfWire(wire: unknown, events: readonly PlanEvent[]): string | undefined {
-  if (wire !== undefined) return values.faultOfFields(wire, WIRE, "wire.");
+function validateWire(wire: unknown, events: readonly PlanEvent[]): string | undefined {
+  if (wire !== undefined) return values.validateFields(wire, WIRE, "wire.");
   const at = events.findIndex(({ kind }) => kind === "sockets");
   return at < 0 ? undefined : `"events[${at}]" affects sockets, but "wire" is missing`;
 }
 
-function faultOfBroken(value: unknown, nodes: number): string | undefined {
+function validateBroken(value: unknown, nodes: number): string | undefined {
   const list = value as readonly unknown[];
   const rules: Rules = {
     node: values.whole(0, nodes - 1),
     how: values.oneOf("power", "pause", "cut", "deaf"),
   };
   for (const [at, each] of list.entries()) {
-    const fault = values.faultOfFields(each, rules, `broken[${at}].`);
+    const fault = values.validateFields(each, rules, `broken[${at}].`);
     if (fault !== undefined) return fault;
   }
   return list.length > 0 && list.length * 2 >= nodes ? `"broken" leaves no majority` : undefined;

@@ -68,7 +68,7 @@ function rulesOf({ nodes, zones }: Bounds): Readonly<Record<PlanEventKind, Rules
 }
 
 /** The first fault in a list of events, and its position; undefined if the list is valid. */
-export function faultOfEvents(value: unknown, bounds: Bounds): string | undefined {
+export function validateEvents(value: unknown, bounds: Bounds): string | undefined {
   if (!Array.isArray(value)) return `"events" is not a list`;
   const rules = rulesOf(bounds);
   for (const [at, event] of value.entries()) {
@@ -79,7 +79,7 @@ export function faultOfEvents(value: unknown, bounds: Bounds): string | undefine
       return `events[${at}] has an unknown kind, ${JSON.stringify(kind)}; known are ${known}`;
     }
     const all = { kind: values.STRING, atMs: COUNT, ...rules[kind] };
-    const fault = values.faultOfFields(event, all);
+    const fault = values.validateFields(event, all);
     if (fault !== undefined) return `events[${at}] (${kind}): ${fault}`;
   }
   return undefined;

@@ -16,7 +16,7 @@ export function upgradeEvent<Event>(event: Event): Event {
   return kind === undefined ? event : { ...event, kind };
 }
 
-/** Leaves what is not a plan as it is, for `faultOfPlan` to explain. */
+/** Leaves what is not a plan as it is, for `validatePlan` to explain. */
 export function upgradePlan(plan: unknown): unknown {
   if (!isObject(plan)) return plan;
   const { events, membership } = plan;

@@ -7,7 +7,7 @@
 import { GrapevineError } from "../../core/errors.ts";
 import type { RegisteredProtocol } from "../../core/types.ts";
 import type { NetworkShape } from "../network/paths.ts";
-import { faultOfPlan } from "./check.ts";
+import { validatePlan } from "./check.ts";
 import type { PlanEvent } from "./event.ts";
 import { upgradePlan } from "./former-names.ts";
 
@@ -127,7 +127,7 @@ export function parsePlan(text: string, source: string): Plan {
     const why = error instanceof Error ? error.message : String(error);
     throw invalid(source, `it is not JSON: ${why}`);
   }
-  const fault = faultOfPlan(value);
+  const fault = validatePlan(value);
   if (fault !== undefined) throw invalid(source, fault);
   return value as Plan;
 }

@@ -61,7 +61,7 @@ export function optional(rule: Rule): Rule {
  * The first fault of an object whose fields must all be in `rules`. `place` is a prefix for field
  * names.
  */
-export function faultOfFields(value: unknown, rules: Rules, place = ""): string | undefined {
+export function validateFields(value: unknown, rules: Rules, place = ""): string | undefined {
   if (!isObject(value)) return `${place === "" ? "it" : place.slice(0, -1)} is not an object`;
   for (const name of Object.keys(value)) {
     if (Object.hasOwn(rules, name)) continue;

@@ -4,9 +4,9 @@
  * (transport/http/listener.ts) and its dialer do.
  */
 
+import { Dispatcher } from "../../core/inbound/dispatcher.ts";
 import type { Entrance } from "../../core/inbound/gate.ts";
-import { POOL_DEFAULTS } from "../../core/inbound/instance-pool.ts";
-import { Serving } from "../../core/inbound/serving.ts";
+import { POOL_DEFAULTS } from "../../core/inbound/http1-pool.ts";
 import { serviceKey } from "../../core/names.ts";
 import {
   type ClientContext,
@@ -14,8 +14,8 @@ import {
   type ListenedConnection,
 } from "../../core/outbound/client-context.ts";
 import type { ListenerMode } from "../../core/outbound/destination.ts";
-import { HttpClient } from "../../core/outbound/http-client.ts";
-import { TcpClient } from "../../core/outbound/tcp-client.ts";
+import { Http1Downstream } from "../../core/outbound/http1-downstream.ts";
+import { TcpDownstream } from "../../core/outbound/tcp-downstream.ts";
 import type { Random } from "../../core/seams.ts";
 import type { ConnHandler } from "../../core/sockets.ts";
 import type { AcceptStream } from "../../core/stream/carrier.ts";
@@ -50,7 +50,7 @@ export class Wire implements Servers {
   readonly #clients = new Map<ListenedConnection, SimConn>();
   /** The agent's open connections, and when their other side was last seen open. */
   readonly #conns = new Map<SimConn, number>();
-  #serving: Serving<LocalInstance, LocalInstance> | undefined;
+  #serving: Dispatcher<LocalInstance, LocalInstance> | undefined;
   #phase: "open" | "retiring" | "draining" = "open";
 
   constructor(
@@ -76,7 +76,7 @@ export class Wire implements Servers {
     const nameOf = ({ service, id }: LocalInstance) => `${service}/${id}`;
     const dial = (instance: LocalInstance, handler: ConnHandler) =>
       this.#open(handler).connect((socket) => accept(this, socket, instance));
-    const serving = new Serving<LocalInstance, LocalInstance>({
+    const serving = new Dispatcher<LocalInstance, LocalInstance>({
       self,
       clock,
       gate,
@@ -134,8 +134,8 @@ export class Wire implements Servers {
     const mode = { kind: "service", service: serviceKey("default", name ?? ""), port: 80 } as const;
     const client =
       name === undefined
-        ? new HttpClient(requests, this.#context({ kind: "proxy" }))
-        : new TcpClient(requests, this.#context(mode), mode);
+        ? new Http1Downstream(requests, this.#context({ kind: "proxy" }))
+        : new TcpDownstream(requests, this.#context(mode), mode);
     const conn = this.#open(client);
     conn.remote = remote;
     // The kernel accepts the connection even while the agent does not run.

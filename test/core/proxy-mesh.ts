@@ -1,17 +1,17 @@
 /** Two nodes with a link between them, clients at the first and instances at both, all in memory. */
 
-import { type ArrivalPolicy, Arrivals } from "../../core/inbound/arrival.ts";
+import { Dispatcher } from "../../core/inbound/dispatcher.ts";
 import { Gate } from "../../core/inbound/gate.ts";
-import { POOL_DEFAULTS } from "../../core/inbound/instance-pool.ts";
-import { Serving } from "../../core/inbound/serving.ts";
+import { POOL_DEFAULTS } from "../../core/inbound/http1-pool.ts";
+import { InboundPolicies, type InboundPolicy } from "../../core/inbound/inbound-policy.ts";
 import {
   type ClientContext,
   CONNECTION_LIMITS,
   type ListenedConnection,
 } from "../../core/outbound/client-context.ts";
 import type { ListenerMode } from "../../core/outbound/destination.ts";
-import { HttpClient } from "../../core/outbound/http-client.ts";
-import { TcpClient } from "../../core/outbound/tcp-client.ts";
+import { Http1Downstream } from "../../core/outbound/http1-downstream.ts";
+import { TcpDownstream } from "../../core/outbound/tcp-downstream.ts";
 import { SeededRandom } from "../../core/random.ts";
 import type { DecisionRecord } from "../../core/record.ts";
 import type { RoutingPolicies } from "../../core/router/policy.ts";
@@ -38,12 +38,12 @@ export class Mesh {
   readonly random: SeededRandom;
   readonly records: DecisionRecord[] = [];
   readonly requests: Requests;
-  readonly servings: Serving<LocalInstance, string>[] = [];
+  readonly servings: Dispatcher<LocalInstance, string>[] = [];
   /** Connections of clients that have not closed. */
   readonly clients = new Set<ListenedConnection>();
   readonly #gates: Gate<LocalInstance>[] = [];
   readonly #kernel: Kernel;
-  readonly #arrivals: Arrivals;
+  readonly #inboundPolicies: InboundPolicies;
   readonly #protocols: Readonly<Record<string, ServiceProtocol>>;
   readonly #context: Omit<ClientContext, "mode">;
 
@@ -55,11 +55,11 @@ export class Mesh {
     seed: number,
     protocols: Readonly<Record<string, ServiceProtocol>>,
     answer: (socket: SimSocket, target: string) => void,
-    policies: readonly ArrivalPolicy[] = [],
+    policies: readonly InboundPolicy[] = [],
     routing?: RoutingPolicies,
     routes: Routing = NO_ROUTES,
   ) {
-    this.#arrivals = new Arrivals(policies);
+    this.#inboundPolicies = new InboundPolicies(policies);
     this.random = new SeededRandom(seed);
     this.#kernel = { random: this.random, bufferBytes: 64 * 1024 };
     this.#protocols = protocols;
@@ -107,13 +107,13 @@ export class Mesh {
   http(service?: ServiceKey): SimSocket {
     const mode: ListenerMode =
       service === undefined ? { kind: "proxy" } : { kind: "service", service, port: 80 };
-    return this.#connect(new HttpClient(this.requests, { ...this.#context, mode }));
+    return this.#connect(new Http1Downstream(this.requests, { ...this.#context, mode }));
   }
 
   /** A client of a port that leads to a TCP service. */
   tcp(service: string): SimSocket {
     const mode = { kind: "service", service: service as ServiceKey, port: 5432 } as const;
-    return this.#connect(new TcpClient(this.requests, { ...this.#context, mode }, mode));
+    return this.#connect(new TcpDownstream(this.requests, { ...this.#context, mode }, mode));
   }
 
   /** Connections to instances that are in use. */
@@ -130,7 +130,7 @@ export class Mesh {
       .reduce((sum, { streams }) => sum + streams, 0);
   }
 
-  #connect(client: HttpClient | TcpClient): SimSocket {
+  #connect(client: Http1Downstream | TcpDownstream): SimSocket {
     const conn = new SimConn(this.#kernel, this.world, this.world, client);
     this.clients.add(client);
     client.attach(conn);
@@ -139,7 +139,7 @@ export class Mesh {
 
   /** Notifies both nodes of changed policies. */
   reconsider(): void {
-    for (const gate of this.#gates) gate.connections.reconsider(this.#arrivals);
+    for (const gate of this.#gates) gate.connections.reconsider(this.#inboundPolicies);
   }
 
   #serving(self: NodeId, answer: (socket: SimSocket, target: string) => void): AcceptStream {
@@ -162,10 +162,10 @@ export class Mesh {
       clock: world,
       find,
       onIdle: () => {},
-      arrivals: this.#arrivals,
+      inboundPolicies: this.#inboundPolicies,
     });
     this.#gates.push(gate);
-    const serving = new Serving<LocalInstance, string>({
+    const serving = new Dispatcher<LocalInstance, string>({
       self,
       clock: world,
       dialer,

@@ -1,7 +1,7 @@
 /** Limits configured by a ServicePolicy. For automatic limits, see load/overload.test.ts. */
 import { expect, it } from "vitest";
 import { GrapevineError } from "../../core/errors.ts";
-import type { Arrival, ServedAttempt } from "../../core/inbound/arrival.ts";
+import type { InboundRequest, ServedAttempt } from "../../core/inbound/inbound-policy.ts";
 import type { AdmissionSettings } from "../../core/router/service-settings.ts";
 import type { Millis, NodeId, ServiceKey } from "../../core/types.ts";
 import { Admission } from "../../policies/admission.ts";
@@ -9,16 +9,16 @@ import { Admission } from "../../policies/admission.ts";
 const service = "shop/orders" as ServiceKey;
 const at = (ms: number) => ms as Millis;
 
-function arrival(instance = "one", fields: Record<string, string> = {}): Arrival {
+function arrival(instance = "one", fields: Record<string, string> = {}): InboundRequest {
   const field = (name: string) => fields[name];
   const head = { kind: "http", method: "GET", path: "/", field } as const;
   return { service, instance, port: 80, peer: "peer" as NodeId, caller: "", head };
 }
 
-function admit(settings: Partial<AdmissionSettings>, arrivals: readonly Arrival[]) {
+function admit(settings: Partial<AdmissionSettings>, arrivals: readonly InboundRequest[]) {
   const defaults = { mode: "off", concurrentMax: 10, isSheddable: undefined } as const;
   const admission = new Admission(() => ({ ...defaults, ...settings }));
-  return { admission, verdicts: arrivals.map((each) => admission.judge(each, at(0))?.short) };
+  return { admission, verdicts: arrivals.map((each) => admission.check(each, at(0))?.short) };
 }
 
 function ended(status: number, error?: GrapevineError): ServedAttempt {
@@ -32,14 +32,14 @@ it("lets as many requests at an instance as its policy says, and the next one af
   );
   expect(verdicts.slice(0, 10)).toEqual(Array(10).fill(undefined));
   expect(verdicts[10]).toBe("overloaded");
-  expect(admission.judge(arrival("two"), at(1))).toBeUndefined();
+  expect(admission.check(arrival("two"), at(1))).toBeUndefined();
   expect(admission.snapshot()).toMatchObject([{ instance: "one", refused: 1 }, { refused: 0 }]);
   admission.onAnswered(ended(200), at(5));
   admission.onEnd(ended(200), at(9));
-  expect(admission.judge(arrival(), at(9))).toBeUndefined();
-  expect(admission.judge(arrival(), at(9))?.executed).toBe("no");
+  expect(admission.check(arrival(), at(9))).toBeUndefined();
+  expect(admission.check(arrival(), at(9))?.executed).toBe("no");
   admission.onEnd(ended(0, new GrapevineError("canceled", "")), at(10));
-  expect(admission.judge(arrival(), at(10))).toBeUndefined();
+  expect(admission.check(arrival(), at(10))).toBeUndefined();
 });
 
 it("refuses requests that can wait first", () => {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
 import { GrapevineError } from "../../core/errors.ts";
-import { judgeError, judgeHead, judgeTrailers } from "../../policies/evidence.ts";
+import { classifyError, classifyHead, classifyTrailers } from "../../policies/evidence.ts";
 
 const head = (status: number, headers: string[] = []) =>
-  judgeHead({ status, reason: "", headers, body: 0 });
+  classifyHead({ status, reason: "", headers, body: 0 });
 
 describe("the evidence in a response", () => {
   it("includes server errors, and no others", () => {
@@ -15,7 +15,7 @@ describe("the evidence in a response", () => {
 
   it("counts 503, 429 and a refusal by the instance's agent as overload", () => {
     expect([head(503), head(429)]).toEqual(["overload", "overload"]);
-    expect(judgeError(new GrapevineError("overloaded", ""), 0)).toBe("overload");
+    expect(classifyError(new GrapevineError("overloaded", ""), 0)).toBe("overload");
   });
 
   it.each([
@@ -29,7 +29,7 @@ describe("the evidence in a response", () => {
     const grpc = ["Content-Type", "application/grpc+proto"];
     expect(head(200, [...grpc, "Grpc-Status", code])).toBe(evidence);
     expect(head(200, grpc)).toBe("pending");
-    expect(judgeTrailers(["grpc-message", "", "grpc-status", code])).toBe(evidence);
+    expect(classifyTrailers(["grpc-message", "", "grpc-status", code])).toBe(evidence);
   });
 
   it("ignores the grpc-status of other responses", () => {
@@ -40,14 +40,14 @@ describe("the evidence in a response", () => {
 describe("the evidence in an error", () => {
   it("counts silence as absence only if it was long enough", () => {
     const error = new GrapevineError("deadline_exceeded", "");
-    expect([999, 1_000].map((silentMs) => judgeError(error, silentMs))).toEqual([
+    expect([999, 1_000].map((silentMs) => classifyError(error, silentMs))).toEqual([
       "timeout",
       "unresponsive",
     ]);
   });
 
   it("does not blame the instance for refusals by Grapevine itself", () => {
-    const judge = (code: GrapevineError["short"]) => judgeError(new GrapevineError(code, ""), 0);
+    const judge = (code: GrapevineError["short"]) => classifyError(new GrapevineError(code, ""), 0);
     expect(judge("unreachable")).toBe("unresponsive");
     expect(judge("upstream_reset")).toBe("failure");
     for (const code of ["access_denied", "rate_limited"] as const) {

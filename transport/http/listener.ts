@@ -15,8 +15,8 @@ import {
   type ListenedConnection,
 } from "../../core/outbound/client-context.ts";
 import type { FixedMode, ListenerMode } from "../../core/outbound/destination.ts";
-import { HttpClient } from "../../core/outbound/http-client.ts";
-import { TcpClient } from "../../core/outbound/tcp-client.ts";
+import { Http1Downstream } from "../../core/outbound/http1-downstream.ts";
+import { TcpDownstream } from "../../core/outbound/tcp-downstream.ts";
 import type { ProxyUser } from "../../core/router/front.ts";
 import type { Requests } from "../../core/router/requests.ts";
 import type { TlsEnd } from "../../core/tls/client-hello.ts";
@@ -188,7 +188,7 @@ function serveHttp(
   server: ListenerServer,
   options: CommonOptions & { readonly mode: ListenerMode },
 ): void {
-  const client = new HttpClient(options.requests, server.context(options, options.mode));
+  const client = new Http1Downstream(options.requests, server.context(options, options.mode));
   server.add(client);
   client.attach(acceptConn(socket, client));
 }
@@ -201,7 +201,7 @@ function serveBytes(
   hello?: { readonly name: string; readonly bytes: Uint8Array },
 ): void {
   const context = server.context(options, mode);
-  const client = new TcpClient(options.requests, context, mode, hello?.name);
+  const client = new TcpDownstream(options.requests, context, mode, hello?.name);
   server.add(client);
   client.attach(acceptConn(socket, client, hello?.bytes));
 }

@@ -1,5 +1,5 @@
 /** Values as OTLP writes them in JSON: 64-bit numbers are text. */
-import { memoize } from "../../../core/memoize.ts";
+import { memoize } from "../../../core/collections/memoize.ts";
 import type { AttributeLimits } from "../../config/otlp.ts";
 import { VERSION } from "../../version.ts";
 

@@ -16,7 +16,7 @@ import { defineActor, tell, withOptions } from "../../../core/actors/definition.
 import { ActorGate } from "../../../core/actors/gate.ts";
 import { encode } from "../../../core/codec.ts";
 import { GrapevineError } from "../../../core/errors.ts";
-import { type ArrivalPolicy, Arrivals } from "../../../core/inbound/arrival.ts";
+import { InboundPolicies, type InboundPolicy } from "../../../core/inbound/inbound-policy.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import { Services } from "../../../core/router/services.ts";
 import { createRoutingPolicies } from "../../../policies/routing.ts";
@@ -43,7 +43,7 @@ class Served {
   readonly sessions: ActorSessions;
   readonly warnings: string[] = [];
   /** Judge calls that arrive at its actors. */
-  readonly policies: ArrivalPolicy[] = [];
+  readonly policies: InboundPolicy[] = [];
   readonly joined = Promise.withResolvers<void>();
   #view = meshView({});
   readonly #server = createServer();
@@ -61,7 +61,7 @@ class Served {
       view: () => this.#view,
       services: new Services(policies),
       newsMs: 250,
-      judgeError: policies.judgeError,
+      classifyError: policies.classifyError,
       send: () => undefined,
       onRecord: () => undefined,
       onChange: () => this.#onChange(),
@@ -70,7 +70,7 @@ class Served {
       gate: new ActorGate({
         self: nodeId("a"),
         clock,
-        arrivals: new Arrivals(this.policies),
+        inboundPolicies: new InboundPolicies(this.policies),
         callerOf: (_peer, workload) => workload,
       }),
     });
@@ -146,7 +146,7 @@ describe("programs at /v1/actors", () => {
   it("call as the workload that they were started for", async () => {
     agent.policies.push({
       selects: () => true,
-      judge: ({ caller, head }) =>
+      check: ({ caller, head }) =>
         caller === "shop/web" && head.method === "say"
           ? undefined
           : new GrapevineError("access_denied", `not for ${caller || "anybody"}`),

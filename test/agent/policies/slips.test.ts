@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from "vitest";
-import { faultOfUpdate } from "../../../agent/policies/broken-updates.ts";
+import { validateUpdate } from "../../../agent/policies/broken-updates.ts";
 import { readPolicyText } from "../../../agent/policies/policy-file.ts";
 import { withReadKeys } from "../../../agent/policies/read-keys.ts";
 import { judgeSupposed } from "../../../policies/access/supposed-call.ts";
@@ -90,7 +90,7 @@ it("keeps a certificate that is valid against one that is not", () => {
   const secret = (...days: number[]) =>
     core("Secret", { isCertificate: true, validity: days.map((day) => day * DAY_MS) });
   const update = (former: number[], next: number[]) =>
-    faultOfUpdate(secret(...former), secret(...next), 5 * DAY_MS);
+    validateUpdate(secret(...former), secret(...next), 5 * DAY_MS);
   expect(update([0, 9], [0, 4])).toMatch(/^tls.crt expired at 1970-01-05/);
   expect(update([0, 9], [6, 9])).toMatch(/^tls.crt is not valid before 1970-01-07/);
   expect([update([0, 9], [4, 20]), update([0, 3], [0, 4])]).toEqual([undefined, undefined]);

@@ -8,7 +8,7 @@ import type { TargetLimits } from "../../../agent/registrations/target-limits.ts
 import { serviceKey } from "../../../core/names.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type { InstanceEntry } from "../../../membership/directory/document.ts";
-import { faultOfOwnContent } from "../../../membership/directory/document-codec.ts";
+import { validateOwnContent } from "../../../membership/directory/document-codec.ts";
 import { settle, VirtualClock } from "../../virtual-clock.ts";
 
 /** A store whose writes complete on `flush`, and that survives the agent. */
@@ -70,7 +70,7 @@ function setUp(disk = new MemoryDisk(), allowExecChecks = false, targetLimits?: 
 
 function faultOf(instances: readonly InstanceEntry[]): string | undefined {
   const place = { bind: "", link: "", zone: "", region: "", labels: {}, version: "" };
-  return faultOfOwnContent({ name: "a", ...place, certificate: new Uint8Array(), instances });
+  return validateOwnContent({ name: "a", ...place, certificate: new Uint8Array(), instances });
 }
 
 const web = serviceKey("default", "web");

@@ -7,7 +7,7 @@ import {
 } from "../../../agent/telemetry/request-metrics.ts";
 import { GRPC_NAMES } from "../../../core/grpc-codes.ts";
 import type { DecisionRecord } from "../../../core/record.ts";
-import { judgeTrailers } from "../../../policies/evidence.ts";
+import { classifyTrailers } from "../../../policies/evidence.ts";
 import { decisionRecord } from "./record.ts";
 
 /** The series of a metric after these requests. */
@@ -38,7 +38,7 @@ describe("metrics of gRPC calls", () => {
   });
 
   it.each([...GRPC_NAMES.entries()])("agree with breakers on code %i, %s", (grpcStatus) => {
-    const isFailure = judgeTrailers(["grpc-status", `${grpcStatus}`]) !== undefined;
+    const isFailure = classifyTrailers(["grpc-status", `${grpcStatus}`]) !== undefined;
     expect(seriesAfter("grapevine_grpc_failures_total", [{ grpcStatus }])).toEqual([
       `{source="clients",service="default/web"} ${Number(isFailure)}`,
     ]);

@@ -4,7 +4,7 @@ import { SCRATCH, writeText } from "../../../core/bytes/arena.ts";
 import { head } from "../../../core/http/head.ts";
 import { ARRIVED_REQUEST } from "../../../core/inbound/arrived-head.ts";
 import { Gate } from "../../../core/inbound/gate.ts";
-import type { Visit } from "../../../core/inbound/visit.ts";
+import type { InboundAttempt } from "../../../core/inbound/inbound-attempt.ts";
 import type { Clock } from "../../../core/seams.ts";
 import type { NodeId, ServiceKey } from "../../../core/types.ts";
 import type { LocalInstance } from "../../../core/view.ts";
@@ -26,7 +26,7 @@ it("reports how long the requests of a trace took, as long as they are remembere
   const serve = (trace: string | undefined) => {
     head.traceparent = trace === undefined ? 0 : SCRATCH;
     if (trace !== undefined) writeText(`00-${trace}-00f067aa0ba902b7-01`, SCRATCH);
-    return gate.admit("peer" as NodeId, web, 80, ARRIVED_REQUEST, "") as Visit;
+    return gate.admit("peer" as NodeId, web, 80, ARRIVED_REQUEST, "") as InboundAttempt;
   };
   const [first, second] = ["0af7651916cd43dd8448eb211c80319c", "f".repeat(32)];
   const visits = [serve(first), serve(second), serve(undefined)];

@@ -8,7 +8,7 @@ import { type AnyActorDefinition, actorService } from "../../../core/actors/defi
 import { ActorGate } from "../../../core/actors/gate.ts";
 import { PromiseCall } from "../../../core/actors/promise-call.ts";
 import { GrapevineError } from "../../../core/errors.ts";
-import { type ArrivalPolicy, Arrivals } from "../../../core/inbound/arrival.ts";
+import { InboundPolicies, type InboundPolicy } from "../../../core/inbound/inbound-policy.ts";
 import type { CallDone } from "../../../core/link/calls.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type { DecisionRecord } from "../../../core/record.ts";
@@ -34,7 +34,7 @@ export class Cluster {
   /** Nodes whose process has been killed. */
   readonly dead = new Set<string>();
   /** Judge the calls that arrive at any node; to be set before the first call. */
-  readonly policies: ArrivalPolicy[] = [];
+  readonly policies: InboundPolicy[] = [];
   version = 1;
   /** By node, functions that fail the calls that it has not answered. */
   readonly #unanswered = new Map<string, Set<() => void>>();
@@ -171,7 +171,7 @@ class Node {
       view: () => this.view,
       services: new Services(policies),
       newsMs: NEWS_MS,
-      judgeError: policies.judgeError,
+      classifyError: policies.classifyError,
       send: (_peer, address, payload, deadlineMs, done) => {
         this.sent += 1;
         cluster.carry(name, address, payload, deadlineMs, done);
@@ -183,7 +183,7 @@ class Node {
       gate: new ActorGate({
         self: nodeId(name),
         clock,
-        arrivals: new Arrivals(cluster.policies),
+        inboundPolicies: new InboundPolicies(cluster.policies),
         callerOf: (peer) => `node ${peer}`,
       }),
     });

@@ -19,7 +19,7 @@ describe("calls that arrive at the actors of an agent", () => {
     const ends: string[] = [];
     cluster.policies.push({
       selects: (service) => service.includes("counter"),
-      judge: ({ caller, head: { kind, method } }) => {
+      check: ({ caller, head: { kind, method } }) => {
         seen.push(`${caller}: ${kind} ${method}`);
         return method === "reset" ? new GrapevineError("egress_denied", "only read") : undefined;
       },

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { HEAD_BYTES_MAX } from "../../../core/limits.ts";
-import { answerByJudge, readByJudge } from "./judged.ts";
+import { answerByParser, readByParser } from "./parsed.ts";
 
 const bytes = (text: string) => Uint8Array.from(text, (character) => character.charCodeAt(0));
 
 describe("the response parser", () => {
-  const read = answerByJudge;
+  const read = answerByParser;
   const one = (text: string, method?: string, mayUpgrade?: boolean) =>
     read([bytes(text)], method, mayUpgrade);
 
@@ -58,7 +58,7 @@ describe("the response parser", () => {
     });
 
     it("keeps its own Host field, whatever request was read before", () => {
-      readByJudge([bytes("GET /secret HTTP/1.1\r\nHost: other.mesh\r\n\r\n")]);
+      readByParser([bytes("GET /secret HTTP/1.1\r\nHost: other.mesh\r\n\r\n")]);
       const answer = one("HTTP/1.1 200 OK\r\nHost: b\r\nContent-Length: 0\r\n\r\n");
       expect(answer.heads[0]?.headers).toEqual(["Host", "b", "Content-Length", "0"]);
     });

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { HEAD_BYTES_MAX, HEADER_FIELDS_MAX, REQUEST_LINE_BYTES_MAX } from "../../../core/limits.ts";
-import { type IncomingRequest, readByJudge } from "./judged.ts";
+import { type IncomingRequest, readByParser } from "./parsed.ts";
 
 const bytes = (text: string) => Uint8Array.from(text, (character) => character.charCodeAt(0));
 
 describe("the request parser", () => {
-  const read = readByJudge;
+  const read = readByParser;
   const one = (text: string) => read([bytes(text)]);
   const GET = (...lines: string[]) =>
     `GET / HTTP/1.1\r\n${lines.map((line) => `${line}\r\n`).join("")}\r\n`;

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { READ, readText, SCRATCH, writeText } from "../../../core/bytes/arena.ts";
 import { head, REFUSED } from "../../../core/http/head.ts";
 import { editFields, type HeaderEdit } from "../../../core/http/header-edits.ts";
-import { judgeRequest, judgeResponse } from "../../../core/http/judge.ts";
+import { parseRequest, parseResponse } from "../../../core/http/parse.ts";
 import { headField, rewriteRequest, rewriteResponse } from "../../../core/http/rewrite-head.ts";
 import { HEAD_BYTES_MAX, HEADER_FIELDS_MAX } from "../../../core/limits.ts";
 
@@ -12,7 +12,7 @@ const neutral = () => readText(SCRATCH, head.end).split("\r\n").slice(0, -1);
 describe("the neutral head", () => {
   it("of a request gets the target, the host and the fields that a route wants", () => {
     const text = "GET /a?b HTTP/1.1\r\nHost: web.mesh\r\nX-A: 1\r\n\r\n";
-    judgeRequest(READ, writeText(text, READ), SCRATCH);
+    parseRequest(READ, writeText(text, READ), SCRATCH);
     rewriteRequest(undefined, undefined, []);
     expect(neutral()).toEqual(["GET /a?b HTTP/1.1", "Host: web.mesh", "X-A: 1"]);
     rewriteRequest("/longer/path?b", "example.org", [{ kind: "add", name: "x-a", value: "2" }]);
@@ -24,7 +24,7 @@ describe("the neutral head", () => {
   it("keeps the last byte of every letter", () => {
     const value = Buffer.from("voilà").toString("latin1");
     const text = `GET / HTTP/1.1\r\nHost: a\r\nX: \t${value} \r\n\r\n`;
-    judgeRequest(READ, writeText(text, READ), SCRATCH);
+    parseRequest(READ, writeText(text, READ), SCRATCH);
     rewriteRequest("/b", undefined, []);
     expect(neutral()[2]).toBe(`X: ${value}`);
   });
@@ -33,8 +33,8 @@ describe("the neutral head", () => {
     const line = `X: ${"a".repeat(HEAD_BYTES_MAX / HEADER_FIELDS_MAX)}\r\n`;
     const text = `GET / HTTP/1.1\r\nHost: a\r\n${line.repeat(HEADER_FIELDS_MAX + 8)}\r\n`;
     const end = writeText(text, READ);
-    expect([judgeRequest(READ, end, SCRATCH), head.code]).toEqual([REFUSED, "header_too_large"]);
-    expect(judgeRequest(READ, end, SCRATCH, true)).toBe(end);
+    expect([parseRequest(READ, end, SCRATCH), head.code]).toEqual([REFUSED, "header_too_large"]);
+    expect(parseRequest(READ, end, SCRATCH, true)).toBe(end);
   });
 
   it("is read and edited like its fields one by one", () => {
@@ -48,7 +48,7 @@ describe("the neutral head", () => {
         const lines = (all: readonly string[]) =>
           all.flatMap((field, at) => (at % 2 === 0 ? `${field}: ${all[at + 1]}` : []));
         const text = `GET / HTTP/1.1\r\n${lines(fields).join("\r\n")}\r\n\r\n`;
-        judgeRequest(READ, writeText(text, READ), SCRATCH);
+        parseRequest(READ, writeText(text, READ), SCRATCH);
         for (const wanted of ["x-a", "x_a", "x-b", "none"]) {
           const found = given.filter(([each]) => each.toLowerCase() === wanted);
           const expected = found.length === 0 ? undefined : found.map(([, each]) => each).join();
@@ -65,7 +65,7 @@ describe("the neutral head", () => {
 
   it("of an answer keeps its status line", () => {
     const text = "HTTP/1.1 200 OK\r\nServer: x\r\n\r\n";
-    judgeResponse(READ, writeText(text, READ), SCRATCH);
+    parseResponse(READ, writeText(text, READ), SCRATCH);
     rewriteResponse([{ kind: "set", name: "server", value: "y" }]);
     expect(neutral()).toEqual(["HTTP/1.1 200 OK", "Server: y"]);
   });

@@ -3,7 +3,7 @@ import { READ, SCRATCH, writeText } from "../../../core/bytes/arena.ts";
 import { readB3Multi, readB3Single } from "../../../core/http/b3.ts";
 import { readFields, section } from "../../../core/http/field-lines.ts";
 import { head } from "../../../core/http/head.ts";
-import { judgeRequest } from "../../../core/http/judge.ts";
+import { parseRequest } from "../../../core/http/parse.ts";
 import { rewriteRequest } from "../../../core/http/rewrite-head.ts";
 import { joinTrace } from "../../../core/http/trace-fields.ts";
 import { SeededRandom } from "../../../core/random.ts";
@@ -20,7 +20,7 @@ const EXPORTING = { isExporting: true };
 function receive(fields: Fields): void {
   const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`);
   const text = `GET / HTTP/1.1\r\nHost: a\r\n${lines.join("")}\r\n`;
-  judgeRequest(READ, writeText(text, READ), SCRATCH);
+  parseRequest(READ, writeText(text, READ), SCRATCH);
 }
 
 function forward(changes: Partial<Propagation>, sampledShare = 1) {

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { GrapevineError } from "../../../core/errors.ts";
 import { ARRIVED_CONNECTION } from "../../../core/inbound/arrived-head.ts";
 import { Gate, type Wanted } from "../../../core/inbound/gate.ts";
-import type { Visit } from "../../../core/inbound/visit.ts";
+import type { InboundAttempt } from "../../../core/inbound/inbound-attempt.ts";
 import type { NodeId } from "../../../core/types.ts";
 import type { InstanceView } from "../../../core/view.ts";
 import { instance, VirtualClock } from "../router/fakes.ts";
@@ -37,7 +37,7 @@ class Fixture {
     return this.gate.find(from, { ...wanted, ...more }, "http");
   }
 
-  admit(more: Partial<Wanted> = {}, from = PEER): Visit | GrapevineError {
+  admit(more: Partial<Wanted> = {}, from = PEER): InboundAttempt | GrapevineError {
     const found = this.find(more, from);
     if (found instanceof GrapevineError) return found;
     return this.gate.admit(from, found, 80, ARRIVED_CONNECTION, "");
@@ -124,7 +124,7 @@ describe("the gate to an agent's instances", () => {
     expect(here.gate.inFlightAt(again.service, again.id)).toBe(1);
   });
 
-  it("counts correctly, whatever the order of arrivals and ends", () => {
+  it("counts correctly, whatever the order of inboundPolicies and ends", () => {
     fc.assert(
       fc.property(fc.array(fc.nat(9)), (steps) => {
         const here = new Fixture();

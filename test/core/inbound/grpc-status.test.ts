@@ -16,7 +16,7 @@ it.each([
   ["UNAVAILABLE in the head", [HEAD + UNAVAILABLE], ["overload"]],
 ])("%s reaches the policies", (_what, blocks, evidence) => {
   const policies = createRoutingPolicies(new SeededRandom(1));
-  const spies = [vi.spyOn(policies, "judgeHead"), vi.spyOn(policies, "judgeTrailers")];
+  const spies = [vi.spyOn(policies, "classifyHead"), vi.spyOn(policies, "classifyTrailers")];
   const mesh = new Mesh(
     1,
     { "default/web": "grpc" },

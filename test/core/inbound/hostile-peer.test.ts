@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { afterEach, expect, it, vi } from "vitest";
 import { buffer, memory, READ, writeText } from "../../../core/bytes/arena.ts";
 import { END_HEADERS, END_STREAM, FRAME } from "../../../core/http2/frames.ts";
-import { Serving } from "../../../core/inbound/serving.ts";
+import { Dispatcher } from "../../../core/inbound/dispatcher.ts";
 import type { Carrier } from "../../../core/stream/carrier.ts";
 import {
   DATA,
@@ -34,7 +34,7 @@ const SECRET = Buffer.from("authorization: secret\r\n");
 afterEach(() => void vi.restoreAllMocks());
 
 function meshThatSends(frames: readonly Sent[]): Mesh {
-  vi.spyOn(Serving.prototype, "accept").mockImplementation((stream) => {
+  vi.spyOn(Dispatcher.prototype, "accept").mockImplementation((stream) => {
     memory.fill(0, READ, READ + 2_000).set(SECRET, READ + 2_000);
     for (const [word, payload] of frames) stream.send(word, writeText(payload, stream.frame()), 0);
   });

@@ -35,7 +35,7 @@ export function lonePolicies(): RoutingPolicies {
     ...policies.createService(key),
     retries: NO_RETRIES,
   });
-  return { ...policies, createService, judgeError: () => undefined };
+  return { ...policies, createService, classifyError: () => undefined };
 }
 
 export class LoneAttempts {

@@ -2,10 +2,10 @@ import { describe, expect, it } from "vitest";
 import { parseAuthority } from "../../../core/http/authority.ts";
 import { destinationOf } from "../../../core/outbound/destination.ts";
 import type { ServiceKey } from "../../../core/types.ts";
-import { parseRequest } from "../http/judged.ts";
+import { readRequest } from "../http/parsed.ts";
 
 function where(host: string) {
-  const request = parseRequest(`GET / HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
+  const request = readRequest(`GET / HTTP/1.1\r\nHost: ${host}\r\n\r\n`);
   return "code" in request ? request : destinationOf(request, { kind: "proxy" });
 }
 
@@ -28,14 +28,14 @@ describe("the host dialled by a client", () => {
   });
 
   it("is irrelevant to a listener for one service", () => {
-    const request = parseRequest("GET / HTTP/1.0\r\n\r\n");
+    const request = readRequest("GET / HTTP/1.0\r\n\r\n");
     if ("code" in request) throw new Error(request.message);
     const mode = { kind: "service", service: "default/db" as ServiceKey, port: 80 } as const;
     expect(destinationOf(request, mode)).toMatchObject({ kind: "mesh", service: "default/db" });
   });
 
   it("goes to the port that such a listener chooses at the time", () => {
-    const request = parseRequest("GET / HTTP/1.0\r\n\r\n");
+    const request = readRequest("GET / HTTP/1.0\r\n\r\n");
     if ("code" in request) throw new Error(request.message);
     const mode = { kind: "service" as const, service: "default/db" as ServiceKey, port: 80 };
     expect(destinationOf(request, mode)).toMatchObject({ port: 80 });

@@ -1,8 +1,8 @@
 /** Requests use the objects of earlier ones. Nobody may be able to tell. */
 import fc from "fast-check";
 import { afterEach, expect, it, vi } from "vitest";
-import { Spares } from "../../../core/collections/spares.ts";
-import type { ArrivalPolicy } from "../../../core/inbound/arrival.ts";
+import { ObjectPool } from "../../../core/collections/object-pool.ts";
+import type { InboundPolicy } from "../../../core/inbound/inbound-policy.ts";
 import { isOrdinary } from "../../../core/record-rows.ts";
 import { releaseRecord } from "../../../core/router/draft-record.ts";
 import type { SimSocket } from "../../../sim/wire/socket.ts";
@@ -71,9 +71,9 @@ function observe(rounds: readonly (readonly string[])[]): unknown[] {
       else socket.write(isHead ? response.slice(0, response.indexOf("\r\n\r\n") + 4) : response);
     };
   };
-  const policy: ArrivalPolicy = {
+  const policy: InboundPolicy = {
     selects: (service) => service === "default/shop",
-    judge: ({ instance, peer, head }) => void seen.push([instance, peer, head.path]),
+    check: ({ instance, peer, head }) => void seen.push([instance, peer, head.path]),
     onEnd: ({ startedAt, status, error }) => seen.push([startedAt, status, error?.message]),
   };
   const mesh = new Mesh(1, { "default/web": "http", "default/shop": "http" }, answer, [policy]);
@@ -100,7 +100,7 @@ afterEach(() => vi.restoreAllMocks());
 
 it("sends and records the same as with new objects for each request", () => {
   const rounds = fc.array(fc.array(requests, { minLength: 1, maxLength: 4 }), { minLength: 6 });
-  const take = vi.spyOn(Spares.prototype, "take");
+  const take = vi.spyOn(ObjectPool.prototype, "take");
   fc.assert(
     fc.property(rounds, (sent) => {
       take.mockReset();

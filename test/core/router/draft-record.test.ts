@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { READ, SCRATCH, writeText } from "../../../core/bytes/arena.ts";
-import { judgeRequest } from "../../../core/http/judge.ts";
-import { readJudgedRequest } from "../../../core/http/judged-request.ts";
+import { parseRequest } from "../../../core/http/parse.ts";
+import { readParsedRequest } from "../../../core/http/parsed-request.ts";
 import { destinationOf } from "../../../core/outbound/destination.ts";
 import { draftRecord } from "../../../core/router/draft-record.ts";
 import type { WallMillis } from "../../../core/types.ts";
@@ -14,8 +14,8 @@ function record(request: number, rest: string) {
   const line = `GET /path-number-${request}-long-enough-to-be-a-slice HTTP/1.1\r\n`;
   const fields = `Host: instance-with-a-name.web.default.mesh\r\ngrapevine-key: user-with-a-key-${request}\r\n`;
   const end = writeText(`${line}${fields}${rest}\r\n`, READ);
-  judgeRequest(READ, end, SCRATCH);
-  const judged = readJudgedRequest(SCRATCH);
+  parseRequest(READ, end, SCRATCH);
+  const judged = readParsedRequest(SCRATCH);
   if ("code" in judged) throw new Error(judged.message);
   const { place, request: head, key } = judged;
   const destination = destinationOf({ place, fields: [] }, { kind: "proxy" });

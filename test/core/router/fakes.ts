@@ -5,7 +5,7 @@ import type { RawHeaders, RequestHead, ResponseHead } from "../../../core/http/m
 import type { Exchange, ExchangeObserver } from "../../../core/memory/exchange.ts";
 import type { AttemptContext, ServeInMemory } from "../../../core/memory/memory-instance.ts";
 import { NO_EXTERNAL_HOSTS } from "../../../core/router/external-hosts.ts";
-import type { FrontRequest } from "../../../core/router/front.ts";
+import type { OutboundRequest } from "../../../core/router/front.ts";
 import type { Routing } from "../../../core/router/routing.ts";
 import type { MemberState, Millis, NodeId, ServiceKey } from "../../../core/types.ts";
 import {
@@ -209,8 +209,8 @@ export function meshView(instances: InstanceView[], members: MemberView[] = []):
 
 export function front(
   head: Partial<RequestHead> = {},
-  more: Partial<FrontRequest> = {},
-): FrontRequest {
+  more: Partial<OutboundRequest> = {},
+): OutboundRequest {
   return {
     head: {
       kind: "http",

@@ -3,8 +3,8 @@ import { memory, READ, readText, SCRATCH } from "../../../core/bytes/arena.ts";
 import { type Executed, GrapevineError, type RequestErrorCode } from "../../../core/errors.ts";
 import { BODY_CHUNKED, BODY_SIZED, BodyReader } from "../../../core/http/body.ts";
 import { head } from "../../../core/http/head.ts";
-import { judgeRequest } from "../../../core/http/judge.ts";
-import { readJudgedRequest } from "../../../core/http/judged-request.ts";
+import { parseRequest } from "../../../core/http/parse.ts";
+import { readParsedRequest } from "../../../core/http/parsed-request.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type { DecisionRecord } from "../../../core/record.ts";
 import type { Caller } from "../../../core/router/caller.ts";
@@ -155,8 +155,8 @@ function ask(text: string, destination: "mesh" | "outside" = "mesh") {
   const heard = new Heard();
   const body = new BodyReader();
   memory.set(Buffer.from(text, "latin1"), READ);
-  const start = judgeRequest(READ, end, SCRATCH);
-  const judged = readJudgedRequest(SCRATCH);
+  const start = parseRequest(READ, end, SCRATCH);
+  const judged = readParsedRequest(SCRATCH);
   if ("code" in judged) throw new Error(judged.message);
   body.begin(head.isChunked ? BODY_CHUNKED : BODY_SIZED, Math.max(0, head.length));
   const request = requests.create(

@@ -7,7 +7,7 @@ import { openExchange } from "../../../core/memory/memory-client.ts";
 import { acceptInMemory } from "../../../core/memory/memory-instance.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type { DecisionRecord } from "../../../core/record.ts";
-import type { FrontRequest } from "../../../core/router/front.ts";
+import type { OutboundRequest } from "../../../core/router/front.ts";
 import type { FaultAt } from "../../../core/router/injected-faults.ts";
 import { Requests } from "../../../core/router/requests.ts";
 import type { Routing } from "../../../core/router/routing.ts";
@@ -91,7 +91,11 @@ export class RouterFixture {
     this.clock.advance(0);
   }
 
-  open(request: FrontRequest): { exchange: Exchange; requestId: string; observer: NotingObserver } {
+  open(request: OutboundRequest): {
+    exchange: Exchange;
+    requestId: string;
+    observer: NotingObserver;
+  } {
     const observer = new NotingObserver();
     observer.isForbidden = true;
     const { exchange, requestId } = openExchange(this.requests, request, observer);

@@ -26,7 +26,7 @@ import {
   encodeAnswer,
   encodeCall,
   encodeNotOwner,
-  faultOfNames,
+  validateNames,
 } from "../../../core/actors/wire.ts";
 import { encode } from "../../../core/codec.ts";
 import type { NodeId, ServiceKey } from "../../../core/types.ts";
@@ -68,7 +68,7 @@ export const ACTOR_CALL: FuzzTarget = {
     if (call === undefined) return;
     // Invalid UTF-8 is decoded with replacement characters, which may make the string too long to
     // encode.
-    if (faultOfNames(call.head.key, call.head.method) !== undefined) return;
+    if (validateNames(call.head.key, call.head.method) !== undefined) return;
     same("round trip", decodeCall(encodeCall(call.head, call.args)), call);
   },
 };

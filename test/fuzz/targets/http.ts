@@ -9,7 +9,7 @@ import { memory, READ, readText, SCRATCH, SCRATCH_BYTES } from "../../../core/by
 import { BODY_CHUNKED, BodyReader } from "../../../core/http/body.ts";
 import { head, REFUSED } from "../../../core/http/head.ts";
 import type { RawHeaders } from "../../../core/http/message.ts";
-import { answerByJudge, type IncomingRequest, readByJudge } from "../../core/http/judged.ts";
+import { answerByParser, type IncomingRequest, readByParser } from "../../core/http/parsed.ts";
 import { readIndependently } from "../independent-parser.ts";
 import { type FuzzTarget, holds, latin1, piecesOf, same } from "../target.ts";
 
@@ -22,7 +22,7 @@ interface ReadRequest {
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString("latin1");
 
 function readRequests(pieces: readonly Uint8Array[]) {
-  const { requests, bodies, trailers, fault } = readByJudge(pieces);
+  const { requests, bodies, trailers, fault } = readByParser(pieces);
   holds("bodies belong to requests", bodies.length <= requests.length);
   return {
     requests: requests.map((request, at): ReadRequest => {
@@ -134,7 +134,7 @@ export const HTTP_RESPONSE: FuzzTarget = {
     const [method = "GET", upgrade] = asked.split(" ");
     const answer = input.subarray(1);
     const read = (pieces: readonly Uint8Array[]) => {
-      const got = answerByJudge(pieces, method, upgrade !== undefined);
+      const got = answerByParser(pieces, method, upgrade !== undefined);
       // How much is forwarded before a fault depends on the pieces.
       return got.fault === undefined ? got : { ...got, body: "", excess: "" };
     };

@@ -14,7 +14,7 @@ import {
 } from "../../../core/bytes/arena.ts";
 import { GrapevineError } from "../../../core/errors.ts";
 import { readArrivedRequest } from "../../../core/inbound/arrived-head.ts";
-import { ServedRequest } from "../../../core/inbound/served-request.ts";
+import { Http1UpstreamRequest } from "../../../core/inbound/http1-upstream-request.ts";
 import { encodeHello, FRAME } from "../../../core/link/frames.ts";
 import { FLAG_END, FLAG_UNSIZED, OPEN } from "../../../core/stream/frames.ts";
 import { readOpening, requestStart, writeOpening } from "../../../core/stream/opening.ts";
@@ -61,7 +61,7 @@ function checkServed(word: number, input: Uint8Array): void {
   const body = readArrivedRequest(word, start, end, "spiffe://mesh/node/a");
   if (body instanceof GrapevineError) return;
   const visit = { answered: () => 0, end() {} };
-  const served = ServedRequest.open({} as Stream, word, { now: () => 0 }, visit, false);
+  const served = Http1UpstreamRequest.open({} as Stream, word, { now: () => 0 }, visit, false);
   const stop = served.encode(word, body, end);
   if (stop instanceof GrapevineError || served.asksUpgrade) return;
   const written = latin1(readText(SCRATCH, stop));

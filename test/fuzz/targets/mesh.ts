@@ -20,11 +20,11 @@ import {
 } from "../../../membership/detector/records.ts";
 import * as antiEntropy from "../../../membership/directory/anti-entropy-packets.ts";
 import {
-  faultOfProof,
   messageHash,
   readStatement,
   signOwnerPart,
   signVitalsPart,
+  validateProof,
 } from "../../../membership/directory/document-codec.ts";
 import { encodeFrame, FrameDecoder } from "../../../transport/control/frames.ts";
 import { KeySigner, KeyVerifier, newSeed } from "../../../transport/identity/signing.ts";
@@ -124,7 +124,7 @@ export const DOCUMENT: FuzzTarget = {
       return;
     }
     same("is forwarded unchanged", statement.message, input);
-    const fault = faultOfProof(statement, verifier, () => ({ ok: true, mayOffer: () => true }));
+    const fault = validateProof(statement, verifier, () => ({ ok: true, mayOffer: () => true }));
     holds("a forged signature is refused", fault !== undefined);
     const kind = statement.kind === "owner" ? ENVELOPE_KINDS.owner : ENVELOPE_KINDS.vitals;
     const fields = openEnvelope(input)?.fields ?? {};

@@ -4,13 +4,13 @@ import { DOCUMENT_BYTES_MAX } from "../../../core/limits.ts";
 import { ENVELOPE_KINDS, sealEnvelope } from "../../../core/trust/envelope.ts";
 import {
   divideInstances,
-  faultOfOwnContent,
-  faultOfProof,
   messageHash,
   readStatement,
   type Statement,
   signOwnerPart,
   signVitalsPart,
+  validateOwnContent,
+  validateProof,
 } from "../../../membership/directory/document-codec.ts";
 import {
   AUTHORITY,
@@ -37,7 +37,7 @@ function faultWith(change: object, kind: 1 | 2 | 3 = ENVELOPE_KINDS.owner): stri
 }
 
 function proofFault(message: Uint8Array): string | undefined {
-  return faultOfProof(read(message) as Statement, fakeVerifier, checkTestCertificate);
+  return validateProof(read(message) as Statement, fakeVerifier, checkTestCertificate);
 }
 
 function signed(own = content("a"), as = A): Uint8Array {
@@ -166,7 +166,7 @@ describe("dividing", () => {
       Array.from({ length: 32 }, (_, index) => [`k${index}`, "v".repeat(255)]),
     );
     const all = Array.from({ length: 1_000 }, (_, index) => instance("web", `i${index}`, { tags }));
-    expect(faultOfOwnContent(content("a", all))).toContain("16 documents of 64 KiB");
-    expect(faultOfOwnContent(content("a", all.slice(0, 10)))).toBeUndefined();
+    expect(validateOwnContent(content("a", all))).toContain("16 documents of 64 KiB");
+    expect(validateOwnContent(content("a", all.slice(0, 10)))).toBeUndefined();
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import type { ArrivedHead } from "../../../core/inbound/arrival.ts";
+import type { ArrivedHead } from "../../../core/inbound/inbound-policy.ts";
 import type { NodeId, ServiceKey } from "../../../core/types.ts";
 import { AccessControl } from "../../../policies/access/access-control.ts";
 import { accessPolicy } from "./fixture.ts";
@@ -18,7 +18,7 @@ describe("the access control of an agent", () => {
     reports.length = 0;
     const caller = account === "" ? "" : `spiffe://example.org/ns/shop/sa/${account}`;
     const place = { service: ORDERS, instance: "a", port: 80, peer: "n" as NodeId };
-    return control.judge({ ...place, caller, head })?.message;
+    return control.check({ ...place, caller, head })?.message;
   };
 
   it("names the caller and its request in refusals, but not the query", () => {

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import type { PolicyDocument } from "../../../core/policy.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import { AccessTable } from "../../../policies/access/access-table.ts";
-import { faultsOf } from "../../../policies/documents/kinds.ts";
+import { problemsOf } from "../../../policies/documents/kinds.ts";
 import { accessPolicy } from "./fixture.ts";
 
 const ORDERS = "shop/orders" as ServiceKey;
@@ -34,7 +34,7 @@ describe("AccessPolicy objects", () => {
         { from: ["billing/reports"], methods: ["GET"], paths: ["/v1/orders*"] },
       ],
     });
-    expect(faultsOf(policy.object)).toEqual([]);
+    expect(problemsOf(policy.object)).toEqual([]);
     const denied = "AccessPolicy shop/orders, deny 1";
     const verdicts = [
       ["shop/web", "DELETE /admin/x", "ok"],
@@ -170,7 +170,7 @@ describe("AccessPolicy objects", () => {
     [{ deny: [{ paths: ["admin"] }] }, /paths.0: must be a decoded path/],
     [{ allow: [{ from: [] }] }, /from: is empty/],
   ])("with a mistake are refused: %j", (spec, message) => {
-    const faults = faultsOf(accessPolicy(spec).object);
+    const faults = problemsOf(accessPolicy(spec).object);
     expect(faults.map((each) => `${each.path.join(".")}: ${each.message}`).join()).toMatch(message);
   });
 

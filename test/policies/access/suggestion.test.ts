@@ -3,7 +3,7 @@ import type { ServiceKey } from "../../../core/types.ts";
 import { SeenCallers } from "../../../policies/access/seen-callers.ts";
 import { suggestPolicies } from "../../../policies/access/suggestion.ts";
 import { judgeSupposed } from "../../../policies/access/supposed-call.ts";
-import { faultsOf } from "../../../policies/documents/kinds.ts";
+import { problemsOf } from "../../../policies/documents/kinds.ts";
 
 it("suggested policies admit exactly the callers seen", () => {
   const seen = new SeenCallers();
@@ -16,7 +16,7 @@ it("suggested policies admit exactly the callers seen", () => {
     { namespace: "shop", name: "cart" },
     { namespace: "shop", name: "orders" },
   ]);
-  expect(policies.flatMap(faultsOf)).toEqual([]);
+  expect(policies.flatMap(problemsOf)).toEqual([]);
   const isAdmitted = (from: string, service: string) =>
     judgeSupposed(policies, { from, service, method: "GET", target: "/" }).isAdmitted;
   expect(callers.every((caller) => isAdmitted(caller, "shop/orders"))).toBe(true);

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { durationMs } from "../../../policies/documents/duration.ts";
-import { contentOf, faultsOf, keyOfObject } from "../../../policies/documents/kinds.ts";
+import { contentOf, keyOfObject, problemsOf } from "../../../policies/documents/kinds.ts";
 
 const route = (spec: object, more: object = {}) => ({
   apiVersion: "gateway.networking.k8s.io/v1",
@@ -12,7 +12,7 @@ const route = (spec: object, more: object = {}) => ({
 });
 const backendRefs = [{ name: "orders", port: 80 }];
 const faults = (object: unknown) =>
-  faultsOf(object).map(({ path, message }) => `${path.join(".")}: ${message}`);
+  problemsOf(object).map(({ path, message }) => `${path.join(".")}: ${message}`);
 const type = "RequestHeaderModifier";
 const ruleFaults = (rule: object) => faults(route({ rules: [rule] }));
 
@@ -166,8 +166,8 @@ describe("an object", () => {
         fc.jsonValue(),
         (kind, spec) => {
           const apiVersion = kind === "Service" ? "v1" : "gateway.networking.k8s.io/v1";
-          faultsOf({ apiVersion, kind, metadata: { name: "a" }, spec });
-          faultsOf(spec);
+          problemsOf({ apiVersion, kind, metadata: { name: "a" }, spec });
+          problemsOf(spec);
         },
       ),
     );

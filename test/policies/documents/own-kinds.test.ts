@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { WallMillis } from "../../../core/types.ts";
 import { endOf, hasEnded, withoutEnded } from "../../../policies/documents/injected-faults.ts";
-import { faultsOf } from "../../../policies/documents/kinds.ts";
+import { problemsOf } from "../../../policies/documents/kinds.ts";
 import { quantity } from "../../../policies/documents/rate-limits.ts";
 
 const policy = (kind: string, spec: object) => ({
@@ -11,7 +11,7 @@ const policy = (kind: string, spec: object) => ({
   spec: { targetRefs: [{ kind: "Service", name: "orders" }], ...spec },
 });
 const faults = (kind: string, spec: object) =>
-  faultsOf(policy(kind, spec)).map(({ path, message }) => `${path.join(".")}: ${message}`);
+  problemsOf(policy(kind, spec)).map(({ path, message }) => `${path.join(".")}: ${message}`);
 
 describe("a RateLimit", () => {
   it.each([

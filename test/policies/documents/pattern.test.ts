@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { compilePattern, faultOfPattern } from "../../../policies/documents/pattern.ts";
+import { compilePattern, validatePattern } from "../../../policies/documents/pattern.ts";
 
 it("takes no longer for input that would keep a backtracking matcher busy for years", () => {
   const pattern = compilePattern("(x+x+)+y");
@@ -10,7 +10,7 @@ it("takes no longer for input that would keep a backtracking matcher busy for ye
 });
 
 it("refuses patterns that RE2 does not support, or that would be huge", () => {
-  expect(faultOfPattern("/v[0-9]+(/.*)?")).toBeUndefined();
-  expect(faultOfPattern("a(?=b)")).toMatch(/invalid or unsupported Perl syntax/);
-  expect(faultOfPattern("((a{100}){100}){100}")).toMatch(/invalid repeat count/);
+  expect(validatePattern("/v[0-9]+(/.*)?")).toBeUndefined();
+  expect(validatePattern("a(?=b)")).toMatch(/invalid or unsupported Perl syntax/);
+  expect(validatePattern("((a{100}){100}){100}")).toMatch(/invalid repeat count/);
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import type { PolicyDocument, PolicyObject } from "../../../core/policy.ts";
 import type { ServiceKey, WallMillis } from "../../../core/types.ts";
-import { faultsOf, keyOfObject } from "../../../policies/documents/kinds.ts";
+import { keyOfObject, problemsOf } from "../../../policies/documents/kinds.ts";
 import { PolicyIndex } from "../../../policies/documents/policy-index.ts";
 import { DeclaredHosts } from "../../../policies/egress/declared-hosts.ts";
 import { externalHostStatus } from "../../../policies/egress/status.ts";
@@ -85,7 +85,7 @@ describe("a declared host", () => {
     [{ protocol: "H2C", tls }, /with it, use HTTP2/],
     [{ tls: { mode: "ClientAndServer" } }, /mode: must be None or ServerOnly/],
   ])("with %j is refused", (spec, message) => {
-    const faults = faultsOf(external("shop", spec).object);
+    const faults = problemsOf(external("shop", spec).object);
     expect(faults.map((each) => `${each.path.join(".")}: ${each.message}`).join()).toMatch(message);
   });
 });

@@ -72,7 +72,7 @@ describe("a concurrency limit", () => {
       for (const [agent, count] of inFlight.entries()) {
         if (count > 0 && random.float() < 0.02 * count) (inFlight[agent] as number) -= 1;
       }
-      if (limits[at]?.judge(arrival(), clock.now()) === undefined) {
+      if (limits[at]?.check(arrival(), clock.now()) === undefined) {
         (inFlight[at] as number) += 1;
       }
       expect(sum(inFlight)).toBeLessThanOrEqual(20);

@@ -1,5 +1,5 @@
 /** RateLimits for tests, and requests that arrive at the service. */
-import type { Arrival } from "../../../core/inbound/arrival.ts";
+import type { InboundRequest } from "../../../core/inbound/inbound-policy.ts";
 import type { PolicyDocument } from "../../../core/policy.ts";
 import type { NodeId, ServiceKey, WallMillis } from "../../../core/types.ts";
 
@@ -26,8 +26,8 @@ export function rateLimit(spec: object): PolicyDocument {
 
 export function arrival(
   fields: Readonly<Record<string, string>> = {},
-  more: Partial<Arrival> = {},
-): Arrival {
+  more: Partial<InboundRequest> = {},
+): InboundRequest {
   return {
     service: SERVICE,
     instance: "orders-1",

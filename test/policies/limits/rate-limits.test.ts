@@ -27,19 +27,19 @@ function serving(...documents: readonly PolicyDocument[]) {
   });
   limits.compile(documents);
   clock.advance(1);
-  const judge = (each = arrival()) => limits.judge(each, clock.now())?.message ?? "passed";
+  const check = (each = arrival()) => limits.check(each, clock.now())?.message ?? "passed";
   const passed = (count: number, each = arrival()) =>
-    Array.from({ length: count }, () => judge(each)).filter((answer) => answer === "passed").length;
-  return { clock, limits, traffic, judge, passed };
+    Array.from({ length: count }, () => check(each)).filter((answer) => answer === "passed").length;
+  return { clock, limits, traffic, check, passed };
 }
 
 describe("a limit of requests", () => {
   it("lets a burst and then the rate through, and says when to come back", () => {
-    const { clock, judge, passed } = serving(
+    const { clock, check, passed } = serving(
       rateLimit({ limit: { requests: 60, interval: "1m" } }),
     );
     expect(passed(100)).toBe(60);
-    expect(judge()).toBe("shop/orders takes 60 requests per 1m; retry after 1 s");
+    expect(check()).toBe("shop/orders takes 60 requests per 1m; retry after 1 s");
     clock.advance(10_000);
     expect(passed(100)).toBe(10);
   });
@@ -80,11 +80,11 @@ describe("a limit for each caller", () => {
 });
 
 it("limits concurrency", () => {
-  const { traffic, judge } = serving(rateLimit({ limit: { concurrent: 4 } }));
+  const { traffic, check } = serving(rateLimit({ limit: { concurrent: 4 } }));
   traffic.inFlight = 3;
-  expect(judge()).toBe("passed");
+  expect(check()).toBe("passed");
   traffic.inFlight = 4;
-  expect(judge()).toMatch(/^shop\/orders takes 4 requests and connections at a time; retry after/);
+  expect(check()).toMatch(/^shop\/orders takes 4 requests and connections at a time; retry after/);
 });
 
 it("slows bytes down instead of refusing", () => {

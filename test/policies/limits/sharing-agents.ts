@@ -108,7 +108,7 @@ export function run(world: World): readonly number[] {
     for (const [at, enforced] of limits.entries()) {
       owed[at] = (owed[at] as number) + (demand(at, second) * STEP_MS) / 1_000;
       for (; (owed[at] as number) >= 1; (owed[at] as number) -= 1) {
-        if (enforced.judge(request, clock.now()) !== undefined) continue;
+        if (enforced.check(request, clock.now()) !== undefined) continue;
         (passed[Math.floor(second)] as number) += 1;
       }
     }

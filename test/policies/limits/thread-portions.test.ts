@@ -45,7 +45,7 @@ function threadsWith(document: PolicyDocument, part = { now: 1 }) {
   });
   const passed = (thread: number, count: number, fields = {}) =>
     Array.from({ length: count }, () =>
-      threads[thread]?.limits.judge(arrival(fields), clock.now()),
+      threads[thread]?.limits.check(arrival(fields), clock.now()),
     ).filter((refusal) => refusal === undefined).length;
   return { clock, threads, passed, shortOf, needs: () => needs() };
 }

@@ -5,8 +5,8 @@
  */
 
 import { GrapevineError } from "../../../core/errors.ts";
-import { Arrivals } from "../../../core/inbound/arrival.ts";
 import { Gate } from "../../../core/inbound/gate.ts";
+import { InboundPolicies } from "../../../core/inbound/inbound-policy.ts";
 import type { Exchange, ExchangeObserver } from "../../../core/memory/exchange.ts";
 import { openExchange } from "../../../core/memory/memory-client.ts";
 import { acceptInMemory } from "../../../core/memory/memory-instance.ts";
@@ -120,7 +120,7 @@ export class Model {
       clock,
       find: (service, id) => ({ service, id, protocol: "http", ports: [80] }),
       onIdle() {},
-      arrivals: new Arrivals([this.admission]),
+      inboundPolicies: new InboundPolicies([this.admission]),
     });
     const ids = Array.from({ length: setup.instances ?? 4 }, (_, at) => `w${at}`);
     const instances = new Map(ids.map((id, at) => [id, new Instance(this, at)]));

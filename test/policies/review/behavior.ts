@@ -119,7 +119,7 @@ function limits(documents: Documents): unknown {
   const admitted = ["a", "a", "a", "b", "b", "b"].map((caller) => {
     clock.advance(caller === "a" ? 1 : 400);
     const each = arrival({ "x-user": caller, "x-forwarded-for": caller }, { caller });
-    return enforced.judge(each, clock.now()) === undefined;
+    return enforced.check(each, clock.now()) === undefined;
   });
   return [admitted, enforced.pacerOf(ORDERS)?.rate];
 }

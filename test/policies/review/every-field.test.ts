@@ -10,8 +10,8 @@ import { type Field, fieldsAt } from "../../../policies/documents/fields.ts";
 import {
   API_VERSIONS,
   contentOf,
-  faultsOf,
   keyOfObject,
+  problemsOf,
   schemaOfKind,
 } from "../../../policies/documents/kinds.ts";
 import type { Path, Schema } from "../../../policies/documents/schema.ts";
@@ -75,7 +75,7 @@ function otherValues(value: unknown, { choices }: Schema): readonly unknown[] {
 }
 
 function isAccepted(object: unknown): object is PolicyObject {
-  if (faultsOf(object).length + slipsOf(object).length > 0) return false;
+  if (problemsOf(object).length + slipsOf(object).length > 0) return false;
   return reviewOf(object as PolicyObject).every(({ severity }) => severity !== "error");
 }
 

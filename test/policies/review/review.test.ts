@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { parseAllDocuments } from "yaml";
 import type { PolicyObject } from "../../../core/policy.ts";
-import { API_VERSIONS, faultsOf } from "../../../policies/documents/kinds.ts";
+import { API_VERSIONS, problemsOf } from "../../../policies/documents/kinds.ts";
 import { reviewOf } from "../../../policies/review/review.ts";
 import {
   externalHost,
@@ -19,7 +19,7 @@ import {
 } from "./objects.ts";
 
 function found(object: PolicyObject): readonly string[] {
-  expect(faultsOf(object)).toEqual([]);
+  expect(problemsOf(object)).toEqual([]);
   return reviewOf(object).map(({ severity, path }) => `${severity} ${path.join(".")}`);
 }
 

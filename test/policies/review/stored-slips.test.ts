@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import type { PolicyObject } from "../../../core/policy.ts";
 import { SeededRandom } from "../../../core/random.ts";
-import { faultsOf } from "../../../policies/documents/kinds.ts";
+import { problemsOf } from "../../../policies/documents/kinds.ts";
 import { PolicyIndex } from "../../../policies/documents/policy-index.ts";
 import { targetsOf } from "../../../policies/documents/targets.ts";
 import { DeclaredHosts } from "../../../policies/egress/declared-hosts.ts";
@@ -32,7 +32,7 @@ const validation = { caCertificateRefs: [{ name: "clients" }] };
 describe("the client certificates of a Gateway", () => {
   function demand(tls: unknown): string {
     const object = gateway({ tls });
-    expect(faultsOf(object)).toEqual([]);
+    expect(problemsOf(object)).toEqual([]);
     const [port] = portsOf(object);
     if (port === undefined) return "closed";
     return port.clientCheck?.isOptional === false ? "required" : "open";
@@ -215,6 +215,6 @@ it("takes core for the core group in certificates, authorities and targets", () 
   );
   expect(port?.clientCheck?.authorities).toEqual([pem("QQ==")]);
   const policy = withSpec("AccessPolicy", { targetRefs: [{ group: "core", name: "orders" }] });
-  expect(faultsOf(policy)).toEqual([]);
+  expect(problemsOf(policy)).toEqual([]);
   expect(stored(policy).flatMap(targetsOf)).toEqual(["shop/orders"]);
 });

@@ -5,7 +5,7 @@ import { parseAllDocuments } from "yaml";
 import type { PolicyDocument, PolicyObject } from "../../../core/policy.ts";
 import { SERVICE_DEFAULTS } from "../../../core/router/service-settings.ts";
 import type { ServiceKey, WallMillis } from "../../../core/types.ts";
-import { faultsOf } from "../../../policies/documents/kinds.ts";
+import { problemsOf } from "../../../policies/documents/kinds.ts";
 import { SettingsTable } from "../../../policies/services/settings.ts";
 
 const page = readFileSync(new URL("../../../docs/resilience.md", import.meta.url), "utf8");
@@ -21,7 +21,7 @@ function documentOf(text: string): PolicyDocument {
 
 it("has valid files", () => {
   expect(files).toHaveLength(3);
-  for (const file of files) expect(faultsOf(documentOf(file).object)).toEqual([]);
+  for (const file of files) expect(problemsOf(documentOf(file).object)).toEqual([]);
 });
 
 it("states the defaults", () => {

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import type { PolicyDocument, PolicyObject } from "../../../core/policy.ts";
 import { SERVICE_DEFAULTS } from "../../../core/router/service-settings.ts";
 import type { ServiceKey, WallMillis } from "../../../core/types.ts";
-import { faultsOf } from "../../../policies/documents/kinds.ts";
+import { problemsOf } from "../../../policies/documents/kinds.ts";
 import { SettingsTable } from "../../../policies/services/settings.ts";
 import { attachedStatus } from "../../../policies/services/status.ts";
 
@@ -18,7 +18,7 @@ function policy(spec: object, name = "orders", createdAt = 1): PolicyDocument {
 }
 
 const faults = (spec: object) =>
-  faultsOf(policy(spec).object).map(({ path, message }) => `${path.join(".")}: ${message}`);
+  problemsOf(policy(spec).object).map(({ path, message }) => `${path.join(".")}: ${message}`);
 
 const request = (target: string, headers: Record<string, string> = {}) => ({
   method: "GET",

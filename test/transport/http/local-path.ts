@@ -3,12 +3,12 @@
 import type { Socket } from "node:net";
 import { GrapevineError } from "../../../core/errors.ts";
 import type { BodyReader } from "../../../core/http/body.ts";
+import { Dispatcher } from "../../../core/inbound/dispatcher.ts";
 import { Gate } from "../../../core/inbound/gate.ts";
-import { POOL_DEFAULTS, type PoolLimits } from "../../../core/inbound/instance-pool.ts";
-import { Serving } from "../../../core/inbound/serving.ts";
+import { POOL_DEFAULTS, type PoolLimits } from "../../../core/inbound/http1-pool.ts";
 import type { DecisionRecord } from "../../../core/record.ts";
 import type { Caller } from "../../../core/router/caller.ts";
-import type { FrontRequest } from "../../../core/router/front.ts";
+import type { OutboundRequest } from "../../../core/router/front.ts";
 import { Requests } from "../../../core/router/requests.ts";
 import { Services } from "../../../core/router/services.ts";
 import { Loopback } from "../../../core/stream/loopback.ts";
@@ -31,10 +31,10 @@ export interface Offered {
 }
 
 export class LocalPath {
-  readonly seen: FrontRequest[] = [];
+  readonly seen: OutboundRequest[] = [];
   readonly records: DecisionRecord[] = [];
   readonly requests: Requests;
-  readonly #serving: Serving<LocalInstance, UpstreamTarget>;
+  readonly #serving: Dispatcher<LocalInstance, UpstreamTarget>;
   readonly #dialer = createNetDialer();
 
   constructor(
@@ -52,7 +52,7 @@ export class LocalPath {
       const protocol = offered.protocols.get(service) ?? "http";
       return { service, id, protocol, ports: offered.ports };
     };
-    this.#serving = new Serving({
+    this.#serving = new Dispatcher({
       self: SELF,
       clock,
       dialer: this.#dialer,
@@ -69,7 +69,7 @@ export class LocalPath {
     );
     const seen = this.seen;
     this.requests = new (class extends Requests {
-      override create(front: FrontRequest, body: BodyReader, caller: Caller) {
+      override create(front: OutboundRequest, body: BodyReader, caller: Caller) {
         seen.push({ ...front, head: { ...front.head } });
         return super.create(front, body, caller);
       }

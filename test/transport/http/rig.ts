@@ -4,8 +4,8 @@
  */
 import http from "node:http";
 import net from "node:net";
-import type { PoolLimits } from "../../../core/inbound/instance-pool.ts";
-import type { FrontRequest } from "../../../core/router/front.ts";
+import type { PoolLimits } from "../../../core/inbound/http1-pool.ts";
+import type { OutboundRequest } from "../../../core/router/front.ts";
 import type { ServiceKey, ServiceProtocol } from "../../../core/types.ts";
 import type { UpstreamTarget } from "../../../transport/http/dial.ts";
 import {
@@ -32,7 +32,7 @@ export class Rig {
     this.#cleanups.push(() => this.path.close());
   }
 
-  get seen(): readonly FrontRequest[] {
+  get seen(): readonly OutboundRequest[] {
     return this.path.seen;
   }
 

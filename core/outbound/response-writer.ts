@@ -5,7 +5,7 @@
  */
 
 import { endLine, literal, SCRATCH, writeLiteral, writeText } from "../bytes/arena.ts";
-import { Spares } from "../collections/spares.ts";
+import { ObjectPool } from "../collections/object-pool.ts";
 import type { GrapevineError } from "../errors.ts";
 import { isWorthInforming } from "../http/answer-framing.ts";
 import { BODY_CHUNKED, BODY_NONE, BODY_SIZED, BODY_UNTIL_CLOSE } from "../http/body.ts";
@@ -29,9 +29,9 @@ export function writeRequestId(id: string | undefined, to: number): number {
   return endLine(writeText(id ?? "", writeLiteral(REQUEST_ID, to)));
 }
 
-const spares = new Spares<Reply>();
+const spares = new ObjectPool<ResponseWriter>();
 
-export class Reply implements Asked {
+export class ResponseWriter implements Asked {
   /** Undefined if the request never reached the router. */
   requestId: string | undefined;
   /** The connection closes after this response. */
@@ -47,14 +47,14 @@ export class Reply implements Asked {
   #upgrade = "";
   readonly #body = new BodyWriter();
 
-  /** `judged`: the parsed head of the request. */
-  static open(conn: Conn, request: RequestHead, judged: typeof head): Reply {
-    const reply = spares.take() ?? new Reply();
+  /** `parsed`: the parsed head of the request. */
+  static open(conn: Conn, request: RequestHead, parsed: typeof head): ResponseWriter {
+    const reply = spares.take() ?? new ResponseWriter();
     reply.requestId = undefined;
     // After a CONNECT that failed, further input is meant for the tunnel.
-    reply.isLast = !judged.isKeptAlive || request.method === "CONNECT";
+    reply.isLast = !parsed.isKeptAlive || request.method === "CONNECT";
     reply.isHead = request.method === "HEAD";
-    reply.isOld = judged.isOld;
+    reply.isOld = parsed.isOld;
     reply.awaitsBody = request.expectContinue;
     reply.hasHead = reply.isKeptAlive = false;
     reply.#conn = conn;

@@ -26,13 +26,13 @@ import type { Millis, NodeId } from "../types.ts";
 import type { LocalInstance } from "../view.ts";
 import { ARRIVED_CONNECTION, ARRIVED_REQUEST, readArrivedRequest } from "./arrived-head.ts";
 import type { Entrance } from "./gate.ts";
+import { Http1Pool, type PoolOptions } from "./http1-pool.ts";
+import { Http1UpstreamRequest } from "./http1-upstream-request.ts";
 import { Http2Pool } from "./http2-pool.ts";
-import { InstancePool, type PoolOptions } from "./instance-pool.ts";
+import type { InboundAttempt } from "./inbound-attempt.ts";
 import type { OpenConnection } from "./open-connections.ts";
-import { ServedRequest } from "./served-request.ts";
-import type { Visit } from "./visit.ts";
 
-export interface ServingOptions<Instance extends LocalInstance, Target>
+export interface DispatcherOptions<Instance extends LocalInstance, Target>
   extends PoolOptions<Target> {
   readonly self: NodeId;
   readonly gate: Entrance<Instance>;
@@ -55,7 +55,7 @@ export interface ServingOptions<Instance extends LocalInstance, Target>
 /** Not gRPC-Web, which is made for HTTP/1.1. */
 const GRPC = /^content-type: *application\/grpc *[\r+;]/im;
 /** Requests to servers outside the mesh are not counted. */
-const OUTSIDE_VISIT: Visit = { answered: () => 0, end() {} };
+const OUTSIDE_VISIT: InboundAttempt = { answered: () => 0, end() {} };
 /** The destination of the attempt that is being accepted. */
 interface Place<Instance, Target> {
   /** Undefined outside the mesh. */
@@ -71,15 +71,15 @@ interface Place<Instance, Target> {
 const SWEEP_MS_LONGEST = 1_000;
 const SWEEP_MS_SHORTEST = 10;
 
-export class Serving<Instance extends LocalInstance, Target> {
-  readonly #options: ServingOptions<Instance, Target>;
-  readonly #pools = new Map<string, InstancePool<Target>>();
+export class Dispatcher<Instance extends LocalInstance, Target> {
+  readonly #options: DispatcherOptions<Instance, Target>;
+  readonly #pools = new Map<string, Http1Pool<Target>>();
   readonly #http2Pools = new Map<string, Http2Pool<Target>>();
   #place: Place<Instance, Target> | undefined;
   #sweeper: Timer | undefined;
   #isClosed = false;
 
-  constructor(options: ServingOptions<Instance, Target>) {
+  constructor(options: DispatcherOptions<Instance, Target>) {
     this.#options = options;
   }
 
@@ -107,12 +107,12 @@ export class Serving<Instance extends LocalInstance, Target> {
       stream.reset(error as GrapevineError);
       return;
     }
-    const visit = this.#admit(stream.carrier.peer, isTunnel, place, extension);
-    if (visit instanceof GrapevineError) {
-      stream.reset(visit);
+    const attempt = this.#admit(stream.carrier.peer, isTunnel, place, extension);
+    if (attempt instanceof GrapevineError) {
+      stream.reset(attempt);
       return;
     }
-    stream.pacer = visit.pacer;
+    stream.pacer = attempt.pacer;
     if (!isTunnel && (place.isHttp2 || isGrpc())) {
       if (head.authority === head.authorityEnd) supplyAuthority(place.instance);
       this.#http2PoolOf(place.target).start(
@@ -120,11 +120,11 @@ export class Serving<Instance extends LocalInstance, Target> {
         word,
         body,
         end,
-        visit,
+        attempt,
         hasDeadline || head.isGrpc,
       );
     } else {
-      const served = this.#openServed(stream, word, place, visit, extension);
+      const served = this.#openServed(stream, word, place, attempt, extension);
       served.isPatient = hasDeadline;
       const stop = served.encode(word, body, end);
       if (stop instanceof GrapevineError) served.fail(stop);
@@ -136,17 +136,17 @@ export class Serving<Instance extends LocalInstance, Target> {
     stream: Stream,
     word: number,
     place: Place<Instance, Target>,
-    visit: Visit,
+    attempt: InboundAttempt,
     extension: OpeningExtension,
-  ): ServedRequest {
+  ): Http1UpstreamRequest {
     const isTunnel = (word & FLAG_TUNNEL) !== 0;
     const isOutside = place.instance === undefined;
     const staysOpen = isTunnel || head.upgrade !== 0;
     const connection = staysOpen
-      ? this.#follow(stream.carrier.peer, place, visit, isTunnel, extension)
+      ? this.#follow(stream.carrier.peer, place, attempt, isTunnel, extension)
       : undefined;
     const { clock } = this.#options;
-    const served = ServedRequest.open(stream, word, clock, connection ?? visit, isOutside);
+    const served = Http1UpstreamRequest.open(stream, word, clock, connection ?? attempt, isOutside);
     served.owner = ownerOf(stream, extension);
     served.isTlsOnly = isTunnel && !place.isOutside && place.instance?.protocol !== "tcp";
     if (connection !== undefined) connection.abort = served.abort.bind(served);
@@ -167,7 +167,7 @@ export class Serving<Instance extends LocalInstance, Target> {
   #follow(
     peer: NodeId,
     { instance, port, caller }: Place<Instance, Target>,
-    visit: Visit,
+    attempt: InboundAttempt,
     isTunnel: boolean,
     { addressed }: OpeningExtension,
   ): OpenConnection | undefined {
@@ -177,7 +177,7 @@ export class Serving<Instance extends LocalInstance, Target> {
     // A copy, because the head is gone by then.
     const kept = { kind, method, path, field: () => undefined };
     const arrival = { service, instance: id, port, peer, caller, head: kept, addressed };
-    return this.#options.gate.connections.add(arrival, visit);
+    return this.#options.gate.connections.add(arrival, attempt);
   }
 
   /** Connections by target, for diagnostics and tests. */
@@ -235,19 +235,19 @@ export class Serving<Instance extends LocalInstance, Target> {
     isTunnel: boolean,
     { instance, port, caller }: Place<Instance, Target>,
     { addressed }: OpeningExtension,
-  ): Visit | GrapevineError {
+  ): InboundAttempt | GrapevineError {
     if (instance === undefined) return OUTSIDE_VISIT;
     const arrived = isTunnel ? ARRIVED_CONNECTION : ARRIVED_REQUEST;
     return this.#options.gate.admit(peer, instance, port, arrived, caller, addressed);
   }
 
-  #poolOf(target: Target): InstancePool<Target> {
+  #poolOf(target: Target): Http1Pool<Target> {
     const key = this.#options.dialer.keyOf(target);
     return this.#pools.get(key) ?? this.#openPool(key, target);
   }
 
-  #openPool(key: string, target: Target): InstancePool<Target> {
-    const pool = new InstancePool(target, this.#options);
+  #openPool(key: string, target: Target): Http1Pool<Target> {
+    const pool = new Http1Pool(target, this.#options);
     this.#pools.set(key, pool);
     this.#watch();
     return pool;

@@ -15,10 +15,10 @@ import {
 } from "../../../core/http/body.ts";
 import { readFields, section } from "../../../core/http/field-lines.ts";
 import { head, MORE, REFUSED } from "../../../core/http/head.ts";
-import { judgeRequest, judgeResponse } from "../../../core/http/judge.ts";
-import { readJudgedRequest } from "../../../core/http/judged-request.ts";
 import type { RawHeaders, ResponseHead } from "../../../core/http/message.ts";
-import type { HttpFault } from "../../../core/http/syntax.ts";
+import { parseRequest, parseResponse } from "../../../core/http/parse.ts";
+import { readParsedRequest } from "../../../core/http/parsed-request.ts";
+import type { HttpProblem } from "../../../core/http/syntax.ts";
 
 /** A request as described by its head. */
 export interface IncomingRequest {
@@ -39,10 +39,10 @@ export interface IncomingRequest {
 }
 
 /** Reads one head. */
-export function parseRequest(text: string): IncomingRequest | HttpFault {
+export function readRequest(text: string): IncomingRequest | HttpProblem {
   const bytes = Uint8Array.from(text, (character) => character.charCodeAt(0));
-  const { requests, fault } = readByJudge([bytes]);
-  return requests[0] ?? { code: (fault ?? "bad_request") as HttpFault["code"], message: "" };
+  const { requests, fault } = readByParser([bytes]);
+  return requests[0] ?? { code: (fault ?? "bad_request") as HttpProblem["code"], message: "" };
 }
 
 export interface Read {
@@ -67,7 +67,7 @@ function feed(pieces: readonly Uint8Array[], take: (at: number, end: number) => 
   return rest;
 }
 
-export function readByJudge(pieces: readonly Uint8Array[]): Read {
+export function readByParser(pieces: readonly Uint8Array[]): Read {
   const result: Read = { requests: [], bodies: [], trailers: [], fault: undefined, left: "" };
   const body = new BodyReader();
   let text = "";
@@ -81,9 +81,9 @@ export function readByJudge(pieces: readonly Uint8Array[]): Read {
   const rest = feed(pieces, (at, end) => {
     if (result.fault !== undefined) return at;
     if (!isInBody) {
-      const next = judgeRequest(at, end, SCRATCH);
+      const next = parseRequest(at, end, SCRATCH);
       if (next === MORE) return at;
-      const judged = next === REFUSED ? head : readJudgedRequest(SCRATCH);
+      const judged = next === REFUSED ? head : readParsedRequest(SCRATCH);
       if ("code" in judged) {
         result.fault = judged.code;
         return at;
@@ -111,7 +111,7 @@ export function readByJudge(pieces: readonly Uint8Array[]): Read {
 }
 
 function incoming(
-  judged: Exclude<ReturnType<typeof readJudgedRequest>, { code: string }>,
+  judged: Exclude<ReturnType<typeof readParsedRequest>, { code: string }>,
 ): IncomingRequest {
   const { request, place, key } = judged;
   const first = memory[head.target];
@@ -135,7 +135,7 @@ function incoming(
 }
 
 /** Reads a response like the connection to an instance. */
-export function answerByJudge(pieces: readonly Uint8Array[], method = "GET", mayUpgrade = false) {
+export function answerByParser(pieces: readonly Uint8Array[], method = "GET", mayUpgrade = false) {
   const got = {
     heads: [] as ResponseHead[],
     body: "",
@@ -151,7 +151,7 @@ export function answerByJudge(pieces: readonly Uint8Array[], method = "GET", may
   const rest = feed(pieces, (at, end) => {
     if (got.fault !== undefined || got.trailers !== undefined || got.isTunnel) return at;
     if (hasHead) return takeBody(body, got, at, end);
-    const next = judgeResponse(at, end, SCRATCH);
+    const next = parseResponse(at, end, SCRATCH);
     if (next === MORE) return at;
     const isUnasked = next !== REFUSED && head.status === 101 && !mayUpgrade;
     if (next === REFUSED || isUnasked) {

@@ -13,16 +13,16 @@ import type { Conn } from "../sockets.ts";
 import type { Millis } from "../types.ts";
 import type { ClientContext } from "./client-context.ts";
 import type { ListenerMode } from "./destination.ts";
-import { type Http2Home, Http2Request } from "./http2-request.ts";
+import { Http2Request, type Http2RequestOwner } from "./http2-request.ts";
 
 /** How long to wait for the answer to a ping. */
 const PING_MS_MAX = 1_000;
 
-export class Http2Client implements ConnectionOwner {
+export class Http2Downstream implements ConnectionOwner {
   readonly #conn: Conn;
   readonly #context: ClientContext;
   readonly #connection: Http2Connection;
-  readonly #home: Http2Home;
+  readonly #owner: Http2RequestOwner;
   readonly #onDone: () => void;
   #idleSince: number;
   /** The client was asked to open no new streams. */
@@ -51,7 +51,7 @@ export class Http2Client implements ConnectionOwner {
     const now = () => requests.now();
     this.#connection = new Http2Connection(conn, this, { isServer: true, now, flushSoon });
     const unfinished = new Set<Http2Request>();
-    this.#home = { conn, connection: this.#connection, requests, context, mode, user, unfinished };
+    this.#owner = { conn, connection: this.#connection, requests, context, mode, user, unfinished };
     this.#connection.start();
   }
 
@@ -81,17 +81,17 @@ export class Http2Client implements ConnectionOwner {
 
   #close(): void {
     this.#connection.close(CODE.cancel);
-    for (const request of [...this.#home.unfinished]) request.abandon();
+    for (const request of [...this.#owner.unfinished]) request.abandon();
   }
 
   drain(): void {
-    this.#drainingSince ??= this.#home.requests.now();
+    this.#drainingSince ??= this.#owner.requests.now();
     this.#connection.drain();
   }
 
   /** Ends a connection that has had no requests for longer than the idle timeout. */
   onSweep(now: number): void {
-    for (const request of this.#home.unfinished) request.onSweep(now);
+    for (const request of this.#owner.unfinished) request.onSweep(now);
     if (this.#isInUse) this.#idleSince = now;
     if (now - this.#idleSince > this.#context.limits.idleTimeoutMs) this.drain();
     // Some clients do not answer pings.
@@ -100,13 +100,13 @@ export class Http2Client implements ConnectionOwner {
   }
 
   get #isInUse(): boolean {
-    return this.#connection.size + this.#home.unfinished.size > 0;
+    return this.#connection.size + this.#owner.unfinished.size > 0;
   }
 
   onRequest(stream: Http2Stream, isLast: boolean): void {
-    this.#idleSince = this.#home.requests.now();
+    this.#idleSince = this.#owner.requests.now();
     if (this.#context.isRetiring) this.drain();
-    new Http2Request(this.#home, stream).start(isLast);
+    new Http2Request(this.#owner, stream).start(isLast);
   }
 
   onGoAway(): void {
@@ -114,7 +114,7 @@ export class Http2Client implements ConnectionOwner {
   }
 
   onPause(pauseMs: number): void {
-    const { clock } = this.#home.requests.options;
+    const { clock } = this.#owner.requests.options;
     this.#conn.pause();
     this.#pause = clock.at((clock.now() + pauseMs) as Millis, () => {
       this.#connection.resume();

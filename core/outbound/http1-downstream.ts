@@ -15,9 +15,9 @@ import { GrapevineError, type RequestErrorCode } from "../errors.ts";
 import { BODY_CHUNKED, BODY_SIZED, BodyReader } from "../http/body.ts";
 import { encodeFailure } from "../http/failure.ts";
 import { head, MORE, REFUSED } from "../http/head.ts";
-import { judgeRequest } from "../http/judge.ts";
-import { type JudgedRequest, readJudgedRequest } from "../http/judged-request.ts";
 import { SWITCHING_PROTOCOLS } from "../http/message.ts";
+import { parseRequest } from "../http/parse.ts";
+import { type ParsedRequest, readParsedRequest } from "../http/parsed-request.ts";
 import { PREFACE } from "../http2/frames.ts";
 import {
   PIPELINED_BYTES_MAX,
@@ -25,19 +25,19 @@ import {
   UNREAD_RESPONSE_BYTES_MAX,
 } from "../limits.ts";
 import type { Caller } from "../router/caller.ts";
-import type { Destination, FrontRequest, MeshDestination, ProxyUser } from "../router/front.ts";
+import type { Destination, MeshDestination, OutboundRequest, ProxyUser } from "../router/front.ts";
 import type { Request } from "../router/request.ts";
 import type { Requests } from "../router/requests.ts";
 import type { Conn, ConnHandler } from "../sockets.ts";
 import { FLAG_END, FLAG_UNREAD } from "../stream/frames.ts";
 import { HANDSHAKE_RECORD } from "../tls/client-hello.ts";
 import type { ServiceProtocol } from "../types.ts";
-import { destinationAsked, frontAsked, userAsked } from "./asked.ts";
 import { type ClientContext, type ListenedConnection, tunnelHead } from "./client-context.ts";
 import { ClientTunnel, cancelClosed } from "./client-tunnel.ts";
 import { type ListenerMode, RELAY_AUTHORITY } from "./destination.ts";
-import { Http2Client } from "./http2-client.ts";
-import { Reply } from "./reply.ts";
+import { Http2Downstream } from "./http2-downstream.ts";
+import { readDestination, readOutboundRequest, readUser } from "./read-request.ts";
+import { ResponseWriter } from "./response-writer.ts";
 
 type Phase =
   | "ready"
@@ -61,7 +61,7 @@ const HALF_OPEN_TUNNEL_MS = 60_000;
 /** The next sweep sets the deadline of an idle connection. Most get another request before that. */
 const SINCE_NOW = 0;
 
-export class HttpClient implements ConnHandler, Caller, ListenedConnection {
+export class Http1Downstream implements ConnHandler, Caller, ListenedConnection {
   readonly #requests: Requests;
   readonly #context: ClientContext;
   readonly #body = new BodyReader();
@@ -70,9 +70,9 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
   #phase: Phase = "ready";
   /** Undefined once it has ended. */
   #request: Request | undefined;
-  #reply: Reply | undefined;
+  #reply: ResponseWriter | undefined;
   #tunnel: ClientTunnel | undefined;
-  #http2: Http2Client | undefined;
+  #http2: Http2Downstream | undefined;
   /** The last CONNECT, until the first byte inside the tunnel reveals its protocol. */
   #connected: { readonly authority: string; readonly destination: MeshDestination } | undefined;
   /**
@@ -281,7 +281,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
     if (preface === PREFACE_BYTES.length) {
       this.#phase = "http2";
       this.#stopWaiting();
-      this.#http2 = new Http2Client(
+      this.#http2 = new Http2Downstream(
         this.#conn,
         this.#requests,
         this.#context,
@@ -291,30 +291,30 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
       );
       return this.#http2.onData(at, end);
     }
-    const next = preface === end - at ? MORE : judgeRequest(at, end, SCRATCH);
+    const next = preface === end - at ? MORE : parseRequest(at, end, SCRATCH);
     if (next === MORE) {
       if (!this.#isInHead) this.#wait(this.#context.limits.headTimeoutMs);
       this.#isInHead = true;
       return at;
     }
-    const judged = next === REFUSED ? head : readJudgedRequest(SCRATCH);
-    if ("code" in judged) {
-      this.#refuse(judged.code, judged.message);
+    const parsed = next === REFUSED ? head : readParsedRequest(SCRATCH);
+    if ("code" in parsed) {
+      this.#refuse(parsed.code, parsed.message);
       return end;
     }
     this.#stopWaiting();
     this.#isInHead = false;
     this.#phase = "asking";
-    this.#reply = Reply.open(this.#conn, judged.request, head);
+    this.#reply = ResponseWriter.open(this.#conn, parsed.request, head);
     if (head.isChunked) this.#body.begin(BODY_CHUNKED, 0);
     else this.#body.begin(BODY_SIZED, Math.max(0, head.length));
-    return this.#ask(judged, next, end);
+    return this.#ask(parsed, next, end);
   }
 
-  #ask(judged: JudgedRequest, at: number, end: number): number {
-    const { request } = judged;
-    this.#user = userAsked(this.#context) ?? this.#connectedUser;
-    const destination = destinationAsked(judged, this.#mode, this.#context);
+  #ask(parsed: ParsedRequest, at: number, end: number): number {
+    const { request } = parsed;
+    this.#user = readUser(this.#context) ?? this.#connectedUser;
+    const destination = readDestination(parsed, this.#mode, this.#context);
     if (destination instanceof GrapevineError) {
       this.onFail(destination);
       return at;
@@ -325,7 +325,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
     }
     const { name } = this.#context;
     return this.#begin(
-      frontAsked(judged, destination, this.#conn, this.#mode, name, this.#user),
+      readOutboundRequest(parsed, destination, this.#conn, this.#mode, name, this.#user),
       at,
       end,
     );
@@ -336,7 +336,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
     return this.#mode === this.#context.mode ? this.#relayedUser : this.#user;
   }
 
-  #begin(front: FrontRequest, at: number, end: number): number {
+  #begin(front: OutboundRequest, at: number, end: number): number {
     const created = this.#requests.create(front, this.#body, this);
     this.#request = created;
     if (this.#reply !== undefined) this.#reply.requestId = created.id;
@@ -446,7 +446,7 @@ export class HttpClient implements ConnHandler, Caller, ListenedConnection {
     return this.#body.leftBytes > UNREAD_BODY_BYTES_MAX;
   }
 
-  #mayKeepAlive(reply: Reply): boolean {
+  #mayKeepAlive(reply: ResponseWriter): boolean {
     if (reply.isLast || this.#context.isRetiring || this.#isFaulty) return false;
     // Without a 100, the client may or may not send the body, so the next bytes would be ambiguous.
     return !reply.awaitsBody || this.#body.bytes > 0 || this.#body.isDone;

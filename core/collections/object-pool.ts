@@ -1,11 +1,11 @@
 /** Enough for the swings of a busy thread; whatever a burst leaves beyond this is garbage. */
-const SPARES_MAX = 512;
+const POOLED_MAX = 512;
 
 /**
  * Objects of finished requests, kept for the next ones. Giving one back is optional, and only safe if
  * nothing refers to it any more: unusual requests leave theirs to the garbage collector.
  */
-export class Spares<Item extends object> {
+export class ObjectPool<Item extends object> {
   readonly #items: (Item | undefined)[] = [];
   /** Tracked separately, because an array releases its memory when its length drops to zero. */
   #count = 0;
@@ -20,7 +20,7 @@ export class Spares<Item extends object> {
   }
 
   give(item: Item): void {
-    if (this.#count === SPARES_MAX) return;
+    if (this.#count === POOLED_MAX) return;
     this.#items[this.#count] = item;
     this.#count += 1;
   }

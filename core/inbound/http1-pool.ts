@@ -13,8 +13,8 @@ import { GrapevineError } from "../errors.ts";
 import { RESPONSE_HEAD_IDLE_MS } from "../limits.ts";
 import type { Clock } from "../seams.ts";
 import type { Dialer } from "../sockets.ts";
-import { type ConnectionPool, InstanceConnection } from "./instance-connection.ts";
-import type { ServedRequest } from "./served-request.ts";
+import { type ConnectionPool, Http1Upstream } from "./http1-upstream.ts";
+import type { Http1UpstreamRequest } from "./http1-upstream-request.ts";
 
 export interface PoolLimits {
   /** For a connection to be accepted. Default 5,000. */
@@ -61,15 +61,15 @@ export interface PoolOptions<Target> {
   readonly flushSoon: (callback: () => void) => void;
 }
 
-export class InstancePool<Target> implements ConnectionPool {
+export class Http1Pool<Target> implements ConnectionPool {
   readonly name: string;
   readonly #target: Target;
   readonly #options: PoolOptions<Target>;
-  readonly #all = new Set<InstanceConnection>();
+  readonly #all = new Set<Http1Upstream>();
   /** The most recently used is last. */
-  #idle: InstanceConnection[] = [];
+  #idle: Http1Upstream[] = [];
   /** Idle connections that are logged in, by their owner. The least recently used is first. */
-  readonly #owned = new Map<string, InstanceConnection>();
+  readonly #owned = new Map<string, Http1Upstream>();
 
   constructor(target: Target, options: PoolOptions<Target>) {
     this.name = options.dialer.nameOf(target);
@@ -82,7 +82,7 @@ export class InstancePool<Target> implements ConnectionPool {
   }
 
   /** Sends the request that was encoded in SCRATCH, up to `end`. */
-  start(served: ServedRequest, end: number): void {
+  start(served: Http1UpstreamRequest, end: number): void {
     const idle = served.isTunnel ? undefined : this.#takeIdle(served);
     const connection = idle ?? this.#connect(served);
     if (connection === undefined) return;
@@ -90,14 +90,14 @@ export class InstancePool<Target> implements ConnectionPool {
     served.start(connection, end, idle !== undefined);
   }
 
-  again(served: ServedRequest): void {
+  again(served: Http1UpstreamRequest): void {
     const connection = this.#connect(served);
     if (connection === undefined) return;
     connection.begin(served, false);
     served.startAgain(connection);
   }
 
-  released(connection: InstanceConnection): void {
+  released(connection: Http1Upstream): void {
     connection.idleSince = this.now();
     connection.conn.resume();
     if (connection.owner !== "") {
@@ -114,7 +114,7 @@ export class InstancePool<Target> implements ConnectionPool {
     this.#owned.get(owner)?.abandon();
   }
 
-  closed(connection: InstanceConnection): void {
+  closed(connection: Http1Upstream): void {
     this.#all.delete(connection);
     if (this.#owned.get(connection.owner) === connection) this.#owned.delete(connection.owner);
     const at = this.#idle.indexOf(connection);
@@ -138,7 +138,7 @@ export class InstancePool<Target> implements ConnectionPool {
     return { active: this.#all.size - idle, idle };
   }
 
-  #sweep(connection: InstanceConnection, now: number): void {
+  #sweep(connection: Http1Upstream, now: number): void {
     const { connectTimeoutMs, responseHeadIdleMs } = this.#options.limits;
     const { served } = connection;
     if (!connection.isConnected) {
@@ -161,7 +161,7 @@ export class InstancePool<Target> implements ConnectionPool {
     }
   }
 
-  #takeOwned(owner: string): InstanceConnection | undefined {
+  #takeOwned(owner: string): Http1Upstream | undefined {
     const connection = this.#owned.get(owner);
     this.#owned.delete(owner);
     if (connection === undefined || !(connection.isRetired || connection.conn.isClosed)) {
@@ -171,7 +171,7 @@ export class InstancePool<Target> implements ConnectionPool {
     return undefined;
   }
 
-  #takeIdle({ isIdempotent, owner }: ServedRequest): InstanceConnection | undefined {
+  #takeIdle({ isIdempotent, owner }: Http1UpstreamRequest): Http1Upstream | undefined {
     if (owner !== "") return this.#takeOwned(owner);
     const now = this.now();
     for (let last = this.#idle.at(-1); last !== undefined; last = this.#idle.at(-1)) {
@@ -187,7 +187,7 @@ export class InstancePool<Target> implements ConnectionPool {
     return undefined;
   }
 
-  #reuseMs({ keepAliveMs, owner }: InstanceConnection): number {
+  #reuseMs({ keepAliveMs, owner }: Http1Upstream): number {
     if (owner !== "") return OWNED_IDLE_MS;
     const { idleMs, idleMsMax } = this.#options.limits;
     if (keepAliveMs === undefined) return idleMs;
@@ -196,7 +196,7 @@ export class InstancePool<Target> implements ConnectionPool {
   }
 
   /** Opens a connection. If that fails, fails the request and returns undefined. */
-  #connect(served: ServedRequest): InstanceConnection | undefined {
+  #connect(served: Http1UpstreamRequest): Http1Upstream | undefined {
     const { dialer, limits } = this.#options;
     if (this.#all.size >= limits.connectionsPerTargetMax) {
       // Its client logs in again.
@@ -207,7 +207,7 @@ export class InstancePool<Target> implements ConnectionPool {
       served.fail(new GrapevineError("overloaded", message));
       return undefined;
     }
-    const connection = new InstanceConnection(this);
+    const connection = new Http1Upstream(this);
     try {
       connection.conn = dialer.dial(this.#target, connection);
     } catch (error) {

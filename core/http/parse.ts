@@ -10,10 +10,10 @@
  */
 import { copyBytes, readText, SCRATCH, SCRATCH_BYTES, writeText } from "../bytes/arena.ts";
 import { ADDED_HEAD_BYTES_MAX, HEAD_BYTES_MAX, HEADER_FIELDS_MAX } from "../limits.ts";
-import { judgeFields, removeFields, removeUnwanted, section } from "./field-lines.ts";
+import { parseFields, removeFields, removeUnwanted, section } from "./field-lines.ts";
 import { bad, head, METHOD_CONNECT, REFUSED } from "./head.ts";
 import { SWITCHING_PROTOCOLS } from "./message.ts";
-import { judgeRequestLine, judgeStatusLine } from "./start-line.ts";
+import { parseRequestLine, parseStatusLine } from "./start-line.ts";
 
 const UPGRADE_REQUIRED = 426;
 /** With the empty line. Encoders reserve room for no more than this. */
@@ -31,15 +31,15 @@ function limitOf(at: number, end: number): number {
  * Parses the request head at `at` and writes its neutral form to `to`. Returns the offset after the
  * head, MORE or REFUSED. `isNeutral`: the head comes from another agent, in neutral form.
  */
-export function judgeRequest(at: number, end: number, to: number, isNeutral = false): number {
+export function parseRequest(at: number, end: number, to: number, isNeutral = false): number {
   // Agents add fields to heads that are as long as allowed.
   const limit = isNeutral ? Math.min(end, at + NEUTRAL_BYTES_MAX) : limitOf(at, end);
   const fieldsMax = isNeutral ? 2 * HEADER_FIELDS_MAX : HEADER_FIELDS_MAX;
-  const fields = judgeRequestLine(at, limit, to);
+  const fields = parseRequestLine(at, limit, to);
   if (fields < 0) return fields;
-  const next = judgeFields(fields, limit, head.end, at, fieldsMax);
+  const next = parseFields(fields, limit, head.end, at, fieldsMax);
   if (next < 0) return next;
-  const framing = judgeRequestFraming();
+  const framing = parseRequestFraming();
   if (framing < 0) return framing;
   if (section.hosts === 0 && !head.isOld) return bad("an HTTP/1.1 request without Host");
   if (section.hosts === 0) {
@@ -55,7 +55,7 @@ export function judgeRequest(at: number, end: number, to: number, isNeutral = fa
 }
 
 /** RFC 9112 §6.3, with all ambiguous combinations refused. */
-function judgeRequestFraming(): number {
+function parseRequestFraming(): number {
   if (head.method === METHOD_CONNECT && (head.isChunked || head.length > 0)) {
     return bad("a CONNECT with a body");
   }
@@ -65,14 +65,14 @@ function judgeRequestFraming(): number {
 }
 
 /**
- * Parses the response head at `at` like `judgeRequest`. The framing of the body also depends on the
+ * Parses the response head at `at` like `parseRequest`. The framing of the body also depends on the
  * request: see `answerBodyKind`.
  */
-export function judgeResponse(at: number, end: number, to: number): number {
+export function parseResponse(at: number, end: number, to: number): number {
   const limit = limitOf(at, end);
-  const fields = judgeStatusLine(at, limit, to);
+  const fields = parseStatusLine(at, limit, to);
   if (fields < 0) return fields;
-  const next = judgeFields(fields, limit, head.end, at);
+  const next = parseFields(fields, limit, head.end, at);
   if (next < 0) return next;
   if (head.isChunked) {
     if (head.length >= 0) return bad("both Transfer-Encoding and Content-Length");
@@ -88,8 +88,8 @@ export function judgeResponse(at: number, end: number, to: number): number {
 }
 
 /** Parses the trailer fields at `at`. Framing and routing fields are refused. */
-export function judgeTrailers(at: number, end: number, to: number): number {
-  const next = judgeFields(at, limitOf(at, end), to, at);
+export function parseTrailers(at: number, end: number, to: number): number {
+  const next = parseFields(at, limitOf(at, end), to, at);
   if (next < 0) return next;
   if (section.hasLengthOrHost || head.isChunked)
     return bad("a framing or routing field as a trailer");
@@ -98,12 +98,12 @@ export function judgeTrailers(at: number, end: number, to: number): number {
 }
 
 /**
- * Like `judgeTrailers`, for what another agent has sent: without the empty line at the end. Returns
+ * Like `parseTrailers`, for what another agent has sent: without the empty line at the end. Returns
  * the offset after the copy, or REFUSED.
  */
-export function judgeCarriedTrailers(at: number, end: number, to: number): number {
+export function parseCarriedTrailers(at: number, end: number, to: number): number {
   const from = SCRATCH + SCRATCH_BYTES / 2;
   copyBytes(at, from, end - at);
   const stop = writeText("\r\n", from + end - at);
-  return judgeTrailers(from, stop, to) === stop ? head.end : REFUSED;
+  return parseTrailers(from, stop, to) === stop ? head.end : REFUSED;
 }

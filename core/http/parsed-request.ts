@@ -17,7 +17,7 @@ import {
 } from "./head.ts";
 import type { RawHeaders } from "./message.ts";
 import { blankHead, type RequestHead } from "./message.ts";
-import { type HttpFault, NO_FIELDS } from "./syntax.ts";
+import { type HttpProblem, NO_FIELDS } from "./syntax.ts";
 
 /** The requested host, and the fields that identify the origin of a request. */
 export interface Dialled {
@@ -25,7 +25,7 @@ export interface Dialled {
   readonly fields: RawHeaders;
 }
 
-export interface JudgedRequest extends Dialled {
+export interface ParsedRequest extends Dialled {
   /** Without header fields, which only the neutral head contains. */
   readonly request: RequestHead;
   /** From the grapevine-key header. */
@@ -49,7 +49,7 @@ function readMethod(from: number, end: number): string {
 }
 
 const request = blankHead();
-const judged: Draft<JudgedRequest> = {
+const parsed: Draft<ParsedRequest> = {
   request,
   place: undefined,
   fields: NO_FIELDS,
@@ -57,7 +57,7 @@ const judged: Draft<JudgedRequest> = {
 };
 
 /** `neutral`: the offset of the neutral head. The result is valid until the next call. */
-export function readJudgedRequest(neutral: number): JudgedRequest | HttpFault {
+export function readParsedRequest(neutral: number): ParsedRequest | HttpProblem {
   const authority = readInternedText(head.authority, head.authorityEnd);
   const place = authority === "" ? undefined : parseAuthority(authority);
   const isConnect = head.method === METHOD_CONNECT;
@@ -75,8 +75,8 @@ export function readJudgedRequest(neutral: number): JudgedRequest | HttpFault {
   request.body = head.isChunked ? "chunked" : Math.max(0, head.length);
   request.upgrade = head.upgrade === 0 ? undefined : readText(head.upgrade, head.upgradeEnd);
   request.expectContinue = head.expectsContinue;
-  judged.place = place;
-  judged.fields = head.isOfPage ? readFields(section.start, head.end) : NO_FIELDS;
-  judged.key = head.key === 0 ? undefined : readText(head.key, head.keyEnd);
-  return judged;
+  parsed.place = place;
+  parsed.fields = head.isOfPage ? readFields(section.start, head.end) : NO_FIELDS;
+  parsed.key = head.key === 0 ? undefined : readText(head.key, head.keyEnd);
+  return parsed;
 }

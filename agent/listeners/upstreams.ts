@@ -4,9 +4,9 @@
  */
 import type { Socket } from "node:net";
 import { GrapevineError } from "../../core/errors.ts";
+import { Dispatcher } from "../../core/inbound/dispatcher.ts";
 import type { Entrance } from "../../core/inbound/gate.ts";
-import { POOL_DEFAULTS } from "../../core/inbound/instance-pool.ts";
-import { Serving } from "../../core/inbound/serving.ts";
+import { POOL_DEFAULTS } from "../../core/inbound/http1-pool.ts";
 import type { Routing } from "../../core/router/routing.ts";
 import type { Clock } from "../../core/seams.ts";
 import type { AcceptStream } from "../../core/stream/carrier.ts";
@@ -26,13 +26,13 @@ interface Instances {
   readonly routing: () => Routing;
 }
 
-export class DataPath {
+export class Upstreams {
   readonly #self: NodeId;
   readonly #clock: Clock;
   readonly #instances: Instances;
   readonly #dialer = createNetDialer();
   readonly #served: Pick<ServedRequests, "add">;
-  #serving: Serving<LocalInstance, UpstreamTarget> | undefined;
+  #serving: Dispatcher<LocalInstance, UpstreamTarget> | undefined;
 
   constructor(
     self: NodeId,
@@ -56,8 +56,10 @@ export class DataPath {
   }
 
   serve(gate: Entrance<LocalInstance>): AcceptStream {
-    gate.watch({ onEnd: (visit) => this.#served.add(visit, this.#clock.now() - visit.startedAt) });
-    const serving = new Serving<LocalInstance, UpstreamTarget>({
+    gate.watch({
+      onEnd: (attempt) => this.#served.add(attempt, this.#clock.now() - attempt.startedAt),
+    });
+    const serving = new Dispatcher<LocalInstance, UpstreamTarget>({
       self: this.#self,
       clock: this.#clock,
       dialer: this.#dialer,

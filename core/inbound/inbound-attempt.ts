@@ -8,11 +8,11 @@ import type { Addressed } from "../stream/opening-extension.ts";
 import type { Pacer } from "../stream/pacer.ts";
 import type { TraceId } from "../trace.ts";
 import type { Millis, NodeId, ServiceKey } from "../types.ts";
-import type { Arrival, ArrivedHead, ServedAttempt } from "./arrival.ts";
 import { ARRIVED_CONNECTION } from "./arrived-head.ts";
+import type { ArrivedHead, InboundRequest, ServedAttempt } from "./inbound-policy.ts";
 
 /** Receives the progress of an attempt from the end that serves it. */
-export interface Visit {
+export interface InboundAttempt {
   /** Set where a policy limits the bytes of the service. */
   readonly pacer?: Pacer | undefined;
   /** The response head has arrived. Returns additional flags for its frame. */
@@ -27,13 +27,13 @@ export interface Load {
   running: number;
 }
 
-/** The gate, as its visits see it. */
-export interface VisitHome<Instance> {
-  onAnswered(visit: VisitRow<Instance>): number;
-  onEnd(visit: VisitRow<Instance>): void;
+/** The gate, as its attempts see it. */
+export interface InboundAttemptOwner<Instance> {
+  onAnswered(attempt: InboundAttemptRow<Instance>): number;
+  onEnd(attempt: InboundAttemptRow<Instance>): void;
 }
 
-export class VisitRow<Instance> implements Visit, Arrival, ServedAttempt {
+export class InboundAttemptRow<Instance> implements InboundAttempt, InboundRequest, ServedAttempt {
   registered: Instance;
   service = "" as ServiceKey;
   instance = "";
@@ -47,14 +47,14 @@ export class VisitRow<Instance> implements Visit, Arrival, ServedAttempt {
   /** Undefined unless the attempt is in flight. */
   load: Load | undefined;
   /** Policies have admitted it, and are told its outcome. */
-  isJudged = false;
+  isChecked = false;
   pacer: Pacer | undefined;
   status = 0;
   error: GrapevineError | undefined;
-  readonly #home: VisitHome<Instance>;
+  readonly #owner: InboundAttemptOwner<Instance>;
 
-  constructor(home: VisitHome<Instance>, registered: Instance) {
-    this.#home = home;
+  constructor(owner: InboundAttemptOwner<Instance>, registered: Instance) {
+    this.#owner = owner;
     this.registered = registered;
   }
 
@@ -64,11 +64,11 @@ export class VisitRow<Instance> implements Visit, Arrival, ServedAttempt {
 
   answered(status: number): number {
     this.status = status;
-    return this.#home.onAnswered(this);
+    return this.#owner.onAnswered(this);
   }
 
   end(error?: GrapevineError): void {
     this.error = error;
-    this.#home.onEnd(this);
+    this.#owner.onEnd(this);
   }
 }

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { Route } from "../../../policies/routes/route.ts";
-import { faultOfRoute } from "../../../policies/routes/route-fault.ts";
+import { validateRoute } from "../../../policies/routes/route-problem.ts";
 import { route, to } from "./fixture.ts";
 
 const backendRef = { name: "auth", port: 80 };
@@ -14,7 +14,7 @@ it.each([
   ],
   ["unknown field", { telepathy: true }],
 ])("finds %j in a rule with %j", (expected, rule) => {
-  const fault = faultOfRoute(new Route(route([{ ...to("a"), ...rule }])));
+  const fault = validateRoute(new Route(route([{ ...to("a"), ...rule }])));
   expect(fault?.reason).toBe(expected && "UnsupportedValue");
   expect(fault?.message ?? "").toContain(expected ?? "");
 });

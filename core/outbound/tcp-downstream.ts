@@ -12,7 +12,7 @@ import { destinationOfListener, entryOf, type FixedMode } from "./destination.ts
 /** Closes the connection if the service has half-closed it and the client is silent. */
 const HALF_OPEN_MS = 60_000;
 
-export class TcpClient implements ConnHandler, Caller, ListenedConnection {
+export class TcpDownstream implements ConnHandler, Caller, ListenedConnection {
   readonly #requests: Requests;
   readonly #context: ClientContext;
   readonly #mode: FixedMode;

@@ -1,6 +1,6 @@
 /**
  * What policies see of a request, TCP connection or actor call that arrives at this agent. They
- * judge it after its head was read and before anything is sent to the instance.
+ * check it after its head was read and before anything is sent to the instance.
  *
  * The order is fixed: who may call (access), how often (rate limits), and whether there is capacity
  * (admission). Services that no policy selects skip all of this at no cost.
@@ -23,7 +23,7 @@ export interface ArrivedHead {
 }
 
 /** Valid only during the call that it is passed to: the head lies in memory that is reused. */
-export interface Arrival {
+export interface InboundRequest {
   readonly service: ServiceKey;
   /** "" for actors. */
   readonly instance: string;
@@ -48,15 +48,15 @@ export interface ServedAttempt {
   readonly error: GrapevineError | undefined;
 }
 
-export interface ArrivalPolicy {
-  /** Whether the policy also judges an attempt as a call of this service. */
+export interface InboundPolicy {
+  /** Whether the policy also checks an attempt as a call of this service. */
   follows?(addressed: Addressed): boolean;
   /** Whether the policy applies to this service. */
   selects(service: ServiceKey): boolean;
   /** Returns the reason for refusing the attempt, or undefined to admit it. */
-  judge(arrival: Arrival, now: Millis): GrapevineError | undefined;
+  check(request: InboundRequest, now: Millis): GrapevineError | undefined;
   /** Returns why an open TCP connection must be closed after a change of policies, or undefined. */
-  reconsider?(arrival: Arrival): GrapevineError | undefined;
+  reconsider?(request: InboundRequest): GrapevineError | undefined;
   /**
    * Returns the pacer for the service's request and response bodies, if the policy limits bytes.
    */
@@ -70,10 +70,10 @@ export interface ArrivalPolicy {
 const NONE: readonly never[] = [];
 
 /** The policies of this agent, in the order in which they are applied. */
-export class Arrivals {
-  readonly #policies: readonly ArrivalPolicy[];
+export class InboundPolicies {
+  readonly #policies: readonly InboundPolicy[];
 
-  constructor(policies: readonly ArrivalPolicy[]) {
+  constructor(policies: readonly InboundPolicy[]) {
     this.#policies = policies;
   }
 
@@ -83,21 +83,21 @@ export class Arrivals {
     return false;
   }
 
-  judge(arrival: Arrival, now: Millis): GrapevineError | undefined {
+  check(request: InboundRequest, now: Millis): GrapevineError | undefined {
     for (const policy of this.#policies) {
-      for (const addressed of arrival.addressed ?? NONE) {
+      for (const addressed of request.addressed ?? NONE) {
         if (!applies(policy, addressed)) continue;
-        const refusal = policy.judge(asAddressed(arrival, addressed), now);
+        const refusal = policy.check(asAddressed(request, addressed), now);
         if (refusal !== undefined) return refusal;
       }
-      const refusal = policy.selects(arrival.service) ? policy.judge(arrival, now) : undefined;
+      const refusal = policy.selects(request.service) ? policy.check(request, now) : undefined;
       if (refusal !== undefined) return refusal;
     }
     return undefined;
   }
 
   /** Returns the pacer with the lowest rate. */
-  pacerOf({ service, addressed = NONE }: Arrival): Pacer | undefined {
+  pacerOf({ service, addressed = NONE }: InboundRequest): Pacer | undefined {
     let slowest: Pacer | undefined;
     for (const policy of this.#policies) {
       if (policy.pacerOf === undefined) continue;
@@ -109,10 +109,10 @@ export class Arrivals {
     return slowest;
   }
 
-  reconsider(arrival: Arrival): GrapevineError | undefined {
+  reconsider(request: InboundRequest): GrapevineError | undefined {
     for (const policy of this.#policies) {
-      const others = (arrival.addressed ?? NONE).filter((each) => applies(policy, each));
-      for (const each of [...others.map((other) => asAddressed(arrival, other)), arrival]) {
+      const others = (request.addressed ?? NONE).filter((each) => applies(policy, each));
+      for (const each of [...others.map((other) => asAddressed(request, other)), request]) {
         const refusal = policy.reconsider?.(each);
         if (refusal !== undefined) return refusal;
       }
@@ -129,13 +129,13 @@ export class Arrivals {
   }
 }
 
-function applies(policy: ArrivalPolicy, addressed: Addressed): boolean {
+function applies(policy: InboundPolicy, addressed: Addressed): boolean {
   return policy.follows?.(addressed) === true && policy.selects(addressed.service);
 }
 
 /** The attempt as the caller made it. */
-function asAddressed(arrival: Arrival, { service, path }: Addressed): Arrival {
-  const { instance, port, peer, caller, head } = arrival;
+function asAddressed(request: InboundRequest, { service, path }: Addressed): InboundRequest {
+  const { instance, port, peer, caller, head } = request;
   const sent =
     path === "" ? head : { kind: head.kind, method: head.method, path, field: head.field };
   return { service, instance, port, peer, caller, head: sent };

@@ -4,21 +4,21 @@
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
-import type { News } from "./messages.ts";
+import type { ThreadUpdate } from "./messages.ts";
 import { policiesBetween } from "./policy-changes.ts";
 import { changesBetween, emptyView } from "./view-changes.ts";
 
 /** Messages that replace all earlier ones of their kind. */
-type Whole = Extract<News, { kind: "instances" | "trust" | "egress" | "workloads" }>;
+type Whole = Extract<ThreadUpdate, { kind: "instances" | "trust" | "egress" | "workloads" }>;
 
-export class Briefing {
-  readonly #tellAll: (message: News) => void;
+export class ThreadUpdates {
+  readonly #tellAll: (message: ThreadUpdate) => void;
   readonly #whole = new Map<Whole["kind"], Whole>();
   readonly #empty: MeshView;
   #view: MeshView;
   #policies: readonly PolicyDocument[] = [];
 
-  constructor(self: NodeId, tellAll: (message: News) => void) {
+  constructor(self: NodeId, tellAll: (message: ThreadUpdate) => void) {
     this.#tellAll = tellAll;
     this.#empty = emptyView(self);
     this.#view = this.#empty;
@@ -42,7 +42,7 @@ export class Briefing {
   }
 
   /** Everything, for a thread that knows nothing yet. */
-  whole(): readonly News[] {
+  whole(): readonly ThreadUpdate[] {
     return [
       ...this.#whole.values(),
       { kind: "policies", change: policiesBetween([], this.#policies) },

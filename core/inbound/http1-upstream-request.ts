@@ -13,7 +13,7 @@ import {
   writeText,
 } from "../bytes/arena.ts";
 import { Kept } from "../bytes/kept.ts";
-import { Spares } from "../collections/spares.ts";
+import { ObjectPool } from "../collections/object-pool.ts";
 import { GrapevineError } from "../errors.ts";
 import { BODY_CHUNKED, BODY_SIZED, BODY_TUNNEL } from "../http/body.ts";
 import { head, METHOD_HEAD, REFUSED } from "../http/head.ts";
@@ -24,8 +24,8 @@ import { DATA, FLAG_END, FLAG_TUNNEL, FLAG_UNSIZED, KIND_MASK, RESET } from "../
 import { DEAF, type Stream, type StreamEnd } from "../stream/stream.ts";
 import { decodeError } from "../stream/wire-error.ts";
 import { HANDSHAKE_RECORD } from "../tls/client-hello.ts";
+import type { InboundAttempt } from "./inbound-attempt.ts";
 import type { ReadAhead } from "./read-ahead.ts";
-import type { Visit } from "./visit.ts";
 
 /** The connection that currently has the request. */
 export interface Server {
@@ -45,9 +45,9 @@ const CHUNKED = literal("Transfer-Encoding: chunked\r\n");
 /** An empty send buffer accepts a write up to this size whole or not at all. */
 const ONE_WRITE_BYTES = 16 * 1024;
 
-const spares = new Spares<ServedRequest>();
+const spares = new ObjectPool<Http1UpstreamRequest>();
 
-export class ServedRequest implements StreamEnd {
+export class Http1UpstreamRequest implements StreamEnd {
   stream!: Stream;
   isTunnel = false;
   isHead = false;
@@ -79,7 +79,7 @@ export class ServedRequest implements StreamEnd {
   /** Body bytes that arrived with the head. */
   bodyBytes = 0;
   #clock!: { now(): number };
-  #visit!: Visit;
+  #attempt!: InboundAttempt;
   #isOutside = false;
   #isOver = false;
 
@@ -88,10 +88,10 @@ export class ServedRequest implements StreamEnd {
     stream: Stream,
     word: number,
     clock: { now(): number },
-    visit: Visit,
+    attempt: InboundAttempt,
     isOutside: boolean,
-  ): ServedRequest {
-    const served = spares.take() ?? new ServedRequest();
+  ): Http1UpstreamRequest {
+    const served = spares.take() ?? new Http1UpstreamRequest();
     served.stream = stream;
     served.isTunnel = (word & FLAG_TUNNEL) !== 0;
     served.isHead = served.isIdempotent = served.asksUpgrade = false;
@@ -99,7 +99,7 @@ export class ServedRequest implements StreamEnd {
     served.writes = served.bodyBytes = 0;
     served.movedAt = clock.now();
     served.#clock = clock;
-    served.#visit = visit;
+    served.#attempt = attempt;
     served.#isOutside = isOutside;
     stream.end = served;
     return served;
@@ -110,7 +110,7 @@ export class ServedRequest implements StreamEnd {
     if (!this.stream.isClosed || this.isTunnel || this.asksUpgrade) return;
     this.stream.end = DEAF;
     // A spare must not keep a link, or all of a simulated node, in memory.
-    this.stream = this.#clock = this.#visit = undefined as never;
+    this.stream = this.#clock = this.#attempt = undefined as never;
     spares.give(this);
   }
 
@@ -205,7 +205,7 @@ export class ServedRequest implements StreamEnd {
    * frame gets on top.
    */
   answered(status: number): number {
-    return this.#visit.answered(status);
+    return this.#attempt.answered(status);
   }
 
   /** The instance has switched protocols. */
@@ -233,7 +233,7 @@ export class ServedRequest implements StreamEnd {
     this.rejection?.release();
     this.rejection = undefined;
     this.sent.clear();
-    this.#visit.end(error);
+    this.#attempt.end(error);
   }
 
   #abandon(error: GrapevineError): void {

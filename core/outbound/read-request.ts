@@ -2,14 +2,14 @@
 import { readText } from "../bytes/arena.ts";
 import { GrapevineError } from "../errors.ts";
 import { head } from "../http/head.ts";
-import type { JudgedRequest } from "../http/judged-request.ts";
+import type { ParsedRequest } from "../http/parsed-request.ts";
 import { headField } from "../http/rewrite-head.ts";
 import { grpcTimeoutMs } from "../http2/grpc.ts";
 import type { Draft } from "../record.ts";
 import {
   blankFront,
   type Destination,
-  type FrontRequest,
+  type OutboundRequest,
   type ProxyUser,
 } from "../router/front.ts";
 import type { Conn } from "../sockets.ts";
@@ -21,38 +21,38 @@ const NAMES_PROXY =
   "the request names this proxy as its host; request NAME.mesh through it, as with curl -x";
 
 /** The user of this proxy; undefined if the client did not send one. */
-export function userAsked(context: ClientContext): ProxyUser | undefined {
+export function readUser(context: ClientContext): ProxyUser | undefined {
   if (head.credentials === 0) return undefined;
   return context.userOf(readText(head.credentials, head.credentialsEnd));
 }
 
 /** Where the request goes, or why it is refused. */
-export function destinationAsked(
-  judged: JudgedRequest,
+export function readDestination(
+  parsed: ParsedRequest,
   mode: ListenerMode,
   context: ClientContext,
 ): Destination | GrapevineError {
-  const destination = destinationOf(judged, mode);
+  const destination = destinationOf(parsed, mode);
   if ("code" in destination) return new GrapevineError(destination.code, destination.message);
   // A tunnel to the proxy itself is detected when its connection arrives.
-  const isPlain = destination.kind === "outside" && judged.request.method !== "CONNECT";
+  const isPlain = destination.kind === "outside" && parsed.request.method !== "CONNECT";
   if (isPlain && context.isOwnAddress(destination.host, destination.port)) {
     return new GrapevineError("loop_detected", NAMES_PROXY);
   }
   return destination;
 }
 
-const front: Draft<FrontRequest> = blankFront();
+const front: Draft<OutboundRequest> = blankFront();
 
 /** Adds this hop to the head in SCRATCH. The result is valid until the next call. */
-export function frontAsked(
-  { request, key }: JudgedRequest,
+export function readOutboundRequest(
+  { request, key }: ParsedRequest,
   destination: Destination,
   conn: Conn,
   mode: ListenerMode,
   listener: string,
   user: ProxyUser | undefined,
-): FrontRequest {
+): OutboundRequest {
   const deadlineLeftMs = head.isGrpc ? grpcTimeoutMs(headField("grpc-timeout")) : undefined;
   const entry = entryOf(mode, conn.serverName);
   if (destination.kind === "mesh") {

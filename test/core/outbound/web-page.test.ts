@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { destinationOf } from "../../../core/outbound/destination.ts";
 import type { ServiceKey } from "../../../core/types.ts";
-import { parseRequest } from "./judged.ts";
+import { readRequest } from "../http/parsed.ts";
 
 const service = "shop/web" as ServiceKey;
 
@@ -10,7 +10,7 @@ const service = "shop/web" as ServiceKey;
  * code.
  */
 function verdict(fields: readonly string[], refusesPages = true): string {
-  const request = parseRequest(["GET / HTTP/1.1", ...fields, "", ""].join("\r\n"));
+  const request = readRequest(["GET / HTTP/1.1", ...fields, "", ""].join("\r\n"));
   if ("code" in request) throw new Error(request.message);
   const destination = destinationOf(request, { kind: "service", service, port: 80, refusesPages });
   return "code" in destination ? destination.code : "served";

@@ -17,8 +17,8 @@ import { type Executed, GrapevineError, type RequestErrorCode } from "../errors.
 import { InformationalRate, TOO_MANY_INFORMATIONAL } from "../http/answer-framing.ts";
 import { removeFields, section } from "../http/field-lines.ts";
 import { decimal, head, REFUSED } from "../http/head.ts";
-import { judgeCarriedTrailers, judgeResponse, judgeTrailers } from "../http/judge.ts";
 import { SWITCHING_PROTOCOLS } from "../http/message.ts";
+import { parseCarriedTrailers, parseResponse, parseTrailers } from "../http/parse.ts";
 import type { Http2Connection } from "../http2/connection.ts";
 import { CODE } from "../http2/frames.ts";
 import { block } from "../http2/hpack.ts";
@@ -37,8 +37,8 @@ import {
 } from "../stream/frames.ts";
 import type { Stream, StreamEnd } from "../stream/stream.ts";
 import { decodeError } from "../stream/wire-error.ts";
+import type { InboundAttempt } from "./inbound-attempt.ts";
 import { RequestCopy } from "./request-copy.ts";
-import type { Visit } from "./visit.ts";
 
 const TEXT = SCRATCH + 256 * 1024;
 const VERSION = literal("HTTP/1.1 ");
@@ -46,10 +46,10 @@ const STATUS_DIGITS = 3;
 
 const RECALLS_MAX = 8;
 
-export class Http2Served implements StreamEnd, StreamHandler {
+export class Http2UpstreamRequest implements StreamEnd, StreamHandler {
   readonly #stream: Stream;
   readonly #name: string;
-  readonly #visit: Visit;
+  readonly #attempt: InboundAttempt;
   readonly #clock: { now(): number };
   readonly #answer: ChunkWriter;
   /** Undefined until the request has an HTTP/2 stream. */
@@ -58,7 +58,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
   #heldBlock: Uint8Array | undefined;
   #http2!: Http2Stream;
   /** Its place among the requests on its connection. */
-  entry: ListEntry<Http2Served> | undefined;
+  entry: ListEntry<Http2UpstreamRequest> | undefined;
   /** Parts of the request body that wait for the instance's window. */
   readonly #unsent = new ByteQueue();
   /** Set once the request has ended: trailer fields, possibly empty. */
@@ -81,10 +81,10 @@ export class Http2Served implements StreamEnd, StreamHandler {
   movedAt = 0;
 
   /** `name`: the instance, for error messages. */
-  constructor(stream: Stream, name: string, visit: Visit, clock: { now(): number }) {
+  constructor(stream: Stream, name: string, attempt: InboundAttempt, clock: { now(): number }) {
     this.#stream = stream;
     this.#name = name;
-    this.#visit = visit;
+    this.#attempt = attempt;
     this.#clock = clock;
     this.#answer = new ChunkWriter(stream);
     stream.end = this;
@@ -172,7 +172,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
       const error = decodeError(buffer.subarray(at, end));
       this.onLost(stream, error ?? new GrapevineError("canceled", "the caller gave up"));
     } else if (kind === DATA && (word & FLAG_TRAILERS) !== 0) {
-      const fieldsEnd = judgeCarriedTrailers(at, end, SCRATCH);
+      const fieldsEnd = parseCarriedTrailers(at, end, SCRATCH);
       if (fieldsEnd === REFUSED) {
         this.fail(new GrapevineError("bad_request", `invalid trailers: ${head.message}`));
         return;
@@ -234,7 +234,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
     const end = endLine(copyRange(lines, linesEnd, to));
     const stream = this.#stream;
     const fault = malformation();
-    const next = fault === undefined ? judgeResponse(TEXT, end, stream.frame()) : -1;
+    const next = fault === undefined ? parseResponse(TEXT, end, stream.frame()) : -1;
     if (next < 0 || head.isChunked) {
       this.#blame("upstream_invalid", `sent an invalid response: ${fault ?? head.message}`);
       return;
@@ -253,7 +253,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
     }
     this.#hasHead = true;
     const isUnsized = !isLast && head.length < 0;
-    const word = REPLY | this.#visit.answered(head.status) | (isUnsized ? FLAG_UNSIZED : 0);
+    const word = REPLY | this.#attempt.answered(head.status) | (isUnsized ? FLAG_UNSIZED : 0);
     stream.send(isLast ? word | FLAG_END : word, headEnd, 0);
     if (isLast) this.#finish();
   }
@@ -308,7 +308,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
 
   #onTrailers(isLast: boolean): void {
     const end = endLine(block.linesEnd);
-    if (!isLast || block.fault !== "" || judgeTrailers(block.lines, end, SCRATCH) < 0) {
+    if (!isLast || block.fault !== "" || parseTrailers(block.lines, end, SCRATCH) < 0) {
       this.#blame("upstream_invalid", "sent invalid trailers");
       return;
     }
@@ -349,7 +349,7 @@ export class Http2Served implements StreamEnd, StreamHandler {
       this.#unsent.clear();
       this.#heldBlock = undefined;
     }
-    this.#visit.end(error);
+    this.#attempt.end(error);
   }
 }
 

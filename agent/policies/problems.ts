@@ -1,8 +1,8 @@
 /** Formats the errors in a policy, with a suggestion for misspelled words. */
-import type { Fault } from "../../policies/documents/schema.ts";
+import type { Problem } from "../../policies/documents/schema.ts";
 import { closest } from "../registrations/closest.ts";
 
-export function describeFault({ message, word, known, isName }: Fault): string {
+export function describeProblem({ message, word, known, isName }: Problem): string {
   const meant = word === undefined || known === undefined ? undefined : closest(word, known);
   if (meant === undefined) return message;
   return isName === true
@@ -11,7 +11,7 @@ export function describeFault({ message, word, known, isName }: Fault): string {
 }
 
 /** spec.rules[0].name */
-export function pathText(path: Fault["path"]): string {
+export function pathText(path: Problem["path"]): string {
   return path.reduce<string>((text, step) => {
     if (typeof step === "number") return `${text}[${step}]`;
     return text === "" ? step : `${text}.${step}`;

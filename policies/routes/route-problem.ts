@@ -1,17 +1,18 @@
 /** Returns why a route is not accepted, regardless of its parent. */
-import { faultsOf } from "../documents/kinds.ts";
+import { problemsOf } from "../documents/kinds.ts";
 import { SUPPORTED } from "./filters.ts";
 import type { Route } from "./route.ts";
 
-interface Fault {
+interface Problem {
   readonly reason: string;
   readonly message: string;
 }
 
-export function faultOfRoute(route: Route): Fault | undefined {
+export function validateRoute(route: Route): Problem | undefined {
   const reason = "UnsupportedValue";
-  const [fault] = faultsOf(route.document.object);
-  if (fault !== undefined) return { reason, message: `${fault.path.join(".")}: ${fault.message}` };
+  const [problem] = problemsOf(route.document.object);
+  if (problem !== undefined)
+    return { reason, message: `${problem.path.join(".")}: ${problem.message}` };
   const filters = route.rules.flatMap((rule) => [
     ...(rule.filters ?? []),
     ...(rule.backendRefs ?? []).flatMap((ref) => ref.filters ?? []),

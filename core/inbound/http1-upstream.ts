@@ -13,21 +13,21 @@ import {
 } from "../http/answer-framing.ts";
 import { BODY_NONE, BODY_TUNNEL, BODY_UNTIL_CLOSE, BodyReader } from "../http/body.ts";
 import { head, MORE, REFUSED } from "../http/head.ts";
-import { judgeResponse } from "../http/judge.ts";
 import { SWITCHING_PROTOCOLS } from "../http/message.ts";
+import { parseResponse } from "../http/parse.ts";
 import type { Conn, ConnHandler, SocketError } from "../sockets.ts";
 import { FLAG_TUNNEL, FLAG_UNREAD, FLAG_UNSIZED, INFORM, REPLY } from "../stream/frames.ts";
+import type { Http1UpstreamRequest, Server } from "./http1-upstream-request.ts";
 import { ReadAhead } from "./read-ahead.ts";
-import type { ServedRequest, Server } from "./served-request.ts";
 
 /** The pool that the connection belongs to. */
 export interface ConnectionPool {
   readonly name: string;
   /** The response is complete, and the connection can take another request. */
-  released(connection: InstanceConnection): void;
-  closed(connection: InstanceConnection): void;
+  released(connection: Http1Upstream): void;
+  closed(connection: Http1Upstream): void;
   /** Sends the request again on a new connection. */
-  again(served: ServedRequest): void;
+  again(served: Http1UpstreamRequest): void;
   now(): number;
 }
 
@@ -35,7 +35,7 @@ export interface ConnectionPool {
 const CONNECTED = 200;
 const CLIENT_ERROR = 400;
 
-export class InstanceConnection implements ConnHandler, Server {
+export class Http1Upstream implements ConnHandler, Server {
   conn!: Conn;
   isConnected = false;
   /** Must not be used for another request. */
@@ -49,7 +49,7 @@ export class InstanceConnection implements ConnHandler, Server {
   idleSince = 0;
   /** The idle timeout announced by the server. */
   keepAliveMs: number | undefined;
-  served: ServedRequest | undefined;
+  served: Http1UpstreamRequest | undefined;
   readonly #pool: ConnectionPool;
   readonly #body = new BodyReader();
   #isReused = false;
@@ -65,7 +65,7 @@ export class InstanceConnection implements ConnHandler, Server {
   }
 
   /** Assigns a request, which the caller then writes. */
-  begin(served: ServedRequest, isReused: boolean): void {
+  begin(served: Http1UpstreamRequest, isReused: boolean): void {
     this.served = served;
     this.owner = served.owner;
     this.isSpent = served.logsIn && served.owner === "";
@@ -100,7 +100,7 @@ export class InstanceConnection implements ConnHandler, Server {
   }
 
   /** The whole response was read ahead. The request ends once all of it was passed on. */
-  #endRejected(served: ServedRequest): void {
+  #endRejected(served: Http1UpstreamRequest): void {
     this.#leave(false);
     if (served.stream.hasSentEnd) this.#endAnswered(served);
   }
@@ -114,7 +114,7 @@ export class InstanceConnection implements ConnHandler, Server {
   }
 
   /** Ends a request whose rest the server does not read. */
-  #endAnswered(served: ServedRequest): void {
+  #endAnswered(served: Http1UpstreamRequest): void {
     this.served = undefined;
     served.stream.reset(new GrapevineError("canceled", "the instance has read enough"));
     served.finish();
@@ -204,9 +204,9 @@ export class InstanceConnection implements ConnHandler, Server {
     return end;
   }
 
-  #readHead(served: ServedRequest, at: number, end: number): number {
+  #readHead(served: Http1UpstreamRequest, at: number, end: number): number {
     const { stream } = served;
-    const next = judgeResponse(at, end, stream.frame());
+    const next = parseResponse(at, end, stream.frame());
     if (next === MORE) return at;
     if (next === REFUSED) return REFUSED;
     const { status } = head;
@@ -237,14 +237,14 @@ export class InstanceConnection implements ConnHandler, Server {
     return rest;
   }
 
-  #inform({ stream }: ServedRequest, next: number): number {
+  #inform({ stream }: Http1UpstreamRequest, next: number): number {
     this.#informed ??= new InformationalRate();
     if (!this.#informed.admits(this.#pool.now())) return refuse(TOO_MANY_INFORMATIONAL);
     stream.send(INFORM, endLine(head.end), 0);
     return next;
   }
 
-  #readBody(served: ServedRequest, at: number, end: number): number {
+  #readBody(served: Http1UpstreamRequest, at: number, end: number): number {
     const { stream, rejection } = served;
     if (rejection !== undefined) {
       const next = rejection.read(this.#body, at, end);
@@ -259,7 +259,7 @@ export class InstanceConnection implements ConnHandler, Server {
   }
 
   /** The connection can be reused if the server has received the whole request. */
-  #complete(served: ServedRequest, hasExcess: boolean): void {
+  #complete(served: Http1UpstreamRequest, hasExcess: boolean): void {
     const canGoOn = !hasExcess && this.#isKeptAlive && !this.isRetired;
     this.#isAnswered = !served.isWhole;
     if (this.#isAnswered) {

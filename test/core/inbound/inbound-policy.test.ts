@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { memory, writeText } from "../../../core/bytes/arena.ts";
 import { GrapevineError } from "../../../core/errors.ts";
-import type { ArrivalPolicy, ServedAttempt } from "../../../core/inbound/arrival.ts";
+import type { InboundPolicy, ServedAttempt } from "../../../core/inbound/inbound-policy.ts";
 import {
   DATA,
   FLAG_END,
@@ -21,7 +21,7 @@ import { serve } from "../http-messages.ts";
 import { Mesh } from "../proxy-mesh.ts";
 
 /** Records what it judges, and refuses what `refuses` selects. */
-class NotingPolicy implements ArrivalPolicy {
+class NotingPolicy implements InboundPolicy {
   readonly notes: string[] = [];
   readonly #refuses: (path: string) => boolean;
 
@@ -33,7 +33,7 @@ class NotingPolicy implements ArrivalPolicy {
     return service !== "default/free";
   }
 
-  judge({ service, port, peer, head }: Parameters<ArrivalPolicy["judge"]>[0]) {
+  check({ service, port, peer, head }: Parameters<InboundPolicy["check"]>[0]) {
     const { kind, method, path } = head;
     const what = `${kind} ${method} ${path} ${head.field("x-tenant")}`;
     this.notes.push(`${service}:${port} from ${peer}: ${what}`);
@@ -213,9 +213,9 @@ describe("an attempt that arrives at an instance", () => {
   it("is ended if changed policies no longer admit the connection", () => {
     const refusal = new GrapevineError("access_denied", "not any more");
     let refused = "";
-    const policy: ArrivalPolicy = {
+    const policy: InboundPolicy = {
       selects: () => false,
-      judge: () => undefined,
+      check: () => undefined,
       reconsider: ({ service }) => (service === refused ? refusal : undefined),
     };
     const ended: string[] = [];
@@ -239,9 +239,9 @@ describe("an attempt that arrives at an instance", () => {
   it("is ended if changed policies no longer admit its WebSocket", () => {
     const refusal = new GrapevineError("access_denied", "not any more");
     let refused = "";
-    const policy: ArrivalPolicy = {
+    const policy: InboundPolicy = {
       selects: () => false,
-      judge: () => undefined,
+      check: () => undefined,
       reconsider: ({ head }) => (`${head.method} ${head.path}` === refused ? refusal : undefined),
     };
     const ended: string[] = [];
