@@ -43,6 +43,8 @@ export interface Setup {
   readonly method?: "GET" | "POST";
   /** Each instance handles ten concurrent requests for 40 ms each: 250 per second. */
   readonly instances?: number;
+  readonly workers?: number;
+  readonly serviceMs?: number;
   /** Requests that wait for a worker; more are answered 503. */
   readonly queueMax?: number;
   readonly settings?: Partial<ServiceSettings>;
@@ -76,15 +78,16 @@ class Instance {
     const { clock, setup, random } = this.#model;
     const trouble = setup.trouble?.(this.#at, clock.now() / 1_000) ?? {};
     const { status, isHanging, failedShare = 0, dependencyMs = 0, slower = 1 } = trouble;
+    const { workers = WORKERS, serviceMs = SERVICE_MS } = setup;
     const after = (ms: number, run: () => void) => clock.at(clock.now() + ms, run);
     if (isHanging) return;
     if (status !== undefined) after(1, () => answer(status));
-    else if (this.#busy >= WORKERS && this.#queue.length >= (setup.queueMax ?? WORKERS)) {
+    else if (this.#busy >= workers && this.#queue.length >= (setup.queueMax ?? workers)) {
       after(1, () => answer(503));
     } else {
       const work = () => {
         this.#busy += 1;
-        const ms = SERVICE_MS * slower * (0.5 - 0.5 * Math.log(1 - random.float()));
+        const ms = serviceMs * slower * (0.5 - 0.5 * Math.log(1 - random.float()));
         after(ms, () => {
           this.#busy -= 1;
           const isFailing = random.float() < failedShare;
@@ -92,7 +95,7 @@ class Instance {
           this.#queue.shift()?.();
         });
       };
-      if (this.#busy < WORKERS) work();
+      if (this.#busy < workers) work();
       else this.#queue.push(work);
     }
   }

@@ -48,6 +48,21 @@ describe("three times as many requests as a service can take", () => {
   });
 });
 
+describe("half as many requests again as a service can take", () => {
+  it.each([
+    // Workers of each of three instances, service time, timeout, seconds.
+    [100, 230, 2_000, 15],
+    [10, 2_000, 20_000, 300],
+  ])("cost about a third with %i workers and %i ms", (workers, serviceMs, timeoutMs, seconds) => {
+    const capacity = (3 * workers * 1_000) / serviceMs;
+    const rate = (second: number) => capacity * (second < seconds / 5 ? 0.5 : 1.5);
+    const shape = { instances: 3, workers, serviceMs, timeoutMs, queueMax: UNLIMITED };
+    const service = model({ ...shape, rate, method: "POST" });
+    service.run(seconds);
+    expect(service.failedShare(seconds / 5, seconds)).toBeLessThan(1 / 3 + 0.03);
+  });
+});
+
 describe("a burst that the queue of the instances absorbs in time", () => {
   it("is let through", () => {
     const rate = (second: number) => (second % 5 < 1 ? 1_600 : 400);
