@@ -215,8 +215,9 @@ export class ConcurrencyLimit {
     if (latencyMs === undefined) return;
     const startedAt = now - latencyMs;
     if (isGivenUp) {
-      // A client that left early, or that others have overtaken, was not held up by a queue.
-      if (latencyMs <= this.#usualMs || now - this.#newestAt < latencyMs / 4) return;
+      // A client that left early, as after a hedge, or that others have overtaken, shows no queue.
+      const isEarly = latencyMs <= this.#usualMs || latencyMs * TOLERANCE < this.#newestMs;
+      if (isEarly || now - this.#newestAt < latencyMs / 4) return;
     } else if (startedAt > this.#newestAt) {
       this.#newestAt = startedAt;
       this.#newestMs = latencyMs;
