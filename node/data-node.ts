@@ -5,15 +5,16 @@
  */
 import { isHandoverMessage } from "../core/actors/handover/messages.ts";
 import { type Entrance, Gate } from "../core/inbound/gate.ts";
-import { InboundPolicies } from "../core/inbound/inbound-policy.ts";
+import { type Counter, InboundPolicies } from "../core/inbound/inbound-policy.ts";
 import type { LinkConfig } from "../core/link/config.ts";
 import { Links } from "../core/link/links.ts";
 import type { OnCall } from "../core/link/mux-owner.ts";
 import { DEFAULT_NAMESPACE } from "../core/names.ts";
 import type { PolicyDocument } from "../core/policy.ts";
+import type { SharedNumbers } from "../core/rate/shared-numbers.ts";
 import { CallChains } from "../core/router/call-chains.ts";
 import type { RoutingPolicies } from "../core/router/policy.ts";
-import { Requests } from "../core/router/requests.ts";
+import { Requests, type RequestsSnapshot } from "../core/router/requests.ts";
 import { Services } from "../core/router/services.ts";
 import type { Clock, LinkTransport, Random } from "../core/seams.ts";
 import type { AcceptStream } from "../core/stream/carrier.ts";
@@ -22,15 +23,22 @@ import { Callers } from "../core/trust/callers.ts";
 import type { NodeId, ServiceKey } from "../core/types.ts";
 import type { LocalInstance, MeshView } from "../core/view.ts";
 import { AccessControl } from "../policies/access/access-control.ts";
+import { Admission, type AdmissionSnapshot } from "../policies/admission.ts";
+import { FaultInjection } from "../policies/faults/injection.ts";
+import { RateLimits } from "../policies/limits/rate-limits.ts";
+import type { LimitPortions } from "../policies/limits/thread-portions.ts";
 import { CompiledRouting } from "../policies/routes/routing.ts";
 import { createRoutingPolicies } from "../policies/routing.ts";
 import { SettingsTable } from "../policies/services/settings.ts";
 import type { NodeListener, NodeSettings } from "./contract.ts";
 import { InFlight } from "./in-flight.ts";
-import { Protection, type ProtectionOptions } from "./protection.ts";
+import { inFlightOf, sharersOf } from "./limit-shares.ts";
 
-export interface DataNodeOptions<Instance extends LocalInstance>
-  extends Pick<ProtectionOptions, "exchange" | "shared"> {
+export interface DataNodeOptions<Instance extends LocalInstance> {
+  /** Says which portion of a limit this agent may use. */
+  readonly exchange: LimitPortions;
+  /** Set if several threads of this agent enforce the limits together. */
+  readonly shared: SharedNumbers | undefined;
   readonly settings: DataNodeSettings;
   readonly clock: Clock;
   readonly random: Random;
@@ -62,6 +70,15 @@ export interface DataListener
   onCaller?(service: ServiceKey, caller: string): void;
 }
 
+/** What the data path of one thread is doing. */
+export interface DataSnapshot {
+  readonly links: number;
+  readonly requests: RequestsSnapshot;
+  readonly counters: readonly Counter[];
+  /** Kept apart from the counters, because states and limits are no sums. */
+  readonly admission: readonly AdmissionSnapshot[];
+}
+
 export class DataNode<Instance extends LocalInstance> {
   /** What listeners hand their requests to. */
   readonly requests: Requests;
@@ -71,13 +88,14 @@ export class DataNode<Instance extends LocalInstance> {
   /** At each instance, in all threads. */
   readonly inFlight: InFlight<Instance>;
   readonly access: AccessControl;
-  /** Access, rate limits, admission: policies check in this order. */
   readonly inboundPolicies: InboundPolicies;
   readonly callers: Callers;
   readonly services: Services;
   readonly routingPolicies: RoutingPolicies;
-  /** Limits, admission and injected faults. */
-  readonly protection: Protection;
+  readonly limits: RateLimits;
+  readonly admission: Admission;
+  /** Applied where attempts start, unlike the inbound policies. */
+  readonly faults: FaultInjection;
   /** Of this node; replaced when it is renewed. */
   certificate: Uint8Array;
   readonly #splits: Random;
@@ -104,9 +122,11 @@ export class DataNode<Instance extends LocalInstance> {
       },
       (peer, workload) => listener.onForeignClaim?.(peer, workload),
     );
-    this.protection = this.#createProtection(options);
-    const { limits, admission } = this.protection;
-    this.inboundPolicies = new InboundPolicies([this.access, limits, admission]);
+    this.limits = this.#createLimits(options);
+    this.admission = this.#createAdmission(options);
+    this.faults = createFaults(options);
+    // They apply in this order.
+    this.inboundPolicies = new InboundPolicies([this.access, this.limits, this.admission]);
     this.gate = new Gate<Instance>({
       inboundPolicies: this.inboundPolicies,
       chains: this.#chains,
@@ -118,7 +138,9 @@ export class DataNode<Instance extends LocalInstance> {
         this.#isInboundIdle = true;
       },
     });
-    this.inFlight = new InFlight(this.gate, options.shared, (service) => limits.selects(service));
+    this.inFlight = new InFlight(this.gate, options.shared, (service) =>
+      this.limits.selects(service),
+    );
     const acceptStream = options.serve(this.gate);
     this.links = new Links({
       self,
@@ -159,37 +181,40 @@ export class DataNode<Instance extends LocalInstance> {
     return this.#isInboundIdle && this.links.confirmDelivery();
   }
 
+  snapshot(): DataSnapshot {
+    return {
+      links: this.links.snapshot().length,
+      requests: this.requests.snapshot(),
+      counters: this.inboundPolicies.counters(),
+      admission: this.admission.snapshot(),
+    };
+  }
+
   /** Enforces these policies from now on. */
   compile(documents: readonly PolicyDocument[]): void {
     this.#routing = new CompiledRouting(documents, this.#splits, this.#routing);
     this.#serviceSettings = new SettingsTable(documents, this.#serviceSettings);
     this.services.reconfigure(this.#serviceSettings.hasKeys);
-    this.access.update(documents);
-    this.protection.compile(documents);
+    this.inboundPolicies.compile(documents);
+    this.faults.compile(documents);
     this.gate.connections.reconsider(this.inboundPolicies);
   }
 
-  #createProtection(options: DataNodeOptions<Instance>): Protection {
-    const {
-      settings: { self },
+  #createLimits({ clock, exchange, shared, view }: DataNodeOptions<Instance>): RateLimits {
+    return new RateLimits({
       clock,
-      random,
-      view,
-    } = options;
-    return new Protection({
-      self,
-      clock,
-      random,
-      flushSoon: options.flushSoon,
-      view,
-      exchange: options.exchange,
-      shared: options.shared,
-      inFlightAt: (service, id) => this.inFlight.at(service, id),
-      inFlightThrough: (service) => this.inFlight.through(service),
-      admissionOf: (service, parent) => this.#serviceSettings.find(service, parent).admission,
-      backendsOf: (service) => this.#routing.backendsOf(service),
-      isExternal: (service) => this.#routing.externalHosts.get(service) !== undefined,
+      exchange,
+      shared,
+      sharersOf: (service) => sharersOf(service, this.#routing, view()),
+      inFlightAt: (service) => inFlightOf(service, this.inFlight, view()),
     });
+  }
+
+  #createAdmission({ shared }: DataNodeOptions<Instance>): Admission {
+    return new Admission(
+      (service, parent) => this.#serviceSettings.find(service, parent).admission,
+      shared && ((service, id) => this.inFlight.at(service, id)),
+    );
   }
 
   #createRequests(
@@ -216,9 +241,20 @@ export class DataNode<Instance extends LocalInstance> {
         return this.links.carrierTo(peer, view().members.get(peer)?.link ?? "", waiter);
       },
       chains: this.#chains,
-      faultAt: (instance, parent) => this.protection.faults.faultAt(instance, parent),
+      faultAt: (instance, parent) => this.faults.faultAt(instance, parent),
       stopWaiting: (peer, waiter) => this.links.stopWaiting(peer, waiter),
       onRecord,
     });
   }
+}
+
+function createFaults<Instance extends LocalInstance>(
+  options: DataNodeOptions<Instance>,
+): FaultInjection {
+  const { settings, clock, random, flushSoon } = options;
+  return new FaultInjection({
+    random: random.fork("faults"),
+    wall: () => clock.wall(),
+    carrierTo: (accept) => new Loopback(settings.self, flushSoon, accept),
+  });
 }

@@ -23,7 +23,9 @@ import { PolicyReplica } from "../membership/policies/replica.ts";
 import { ViewBuilder } from "../membership/view.ts";
 import type { AccessControl } from "../policies/access/access-control.ts";
 import { isEnforceable } from "../policies/documents/kinds.ts";
+import type { FaultInjection } from "../policies/faults/injection.ts";
 import { LimitExchange } from "../policies/limits/exchange.ts";
+import type { RateLimits } from "../policies/limits/rate-limits.ts";
 import { PublishingPortions } from "../policies/limits/thread-portions.ts";
 import type { CompiledRouting } from "../policies/routes/routing.ts";
 import type { SettingsTable } from "../policies/services/settings.ts";
@@ -34,10 +36,9 @@ import type {
   QuestionSeams,
   ThreadSeams,
 } from "./contract.ts";
-import { DataNode } from "./data-node.ts";
+import { DataNode, type DataSnapshot } from "./data-node.ts";
 import type { InFlight } from "./in-flight.ts";
 import { leaveGracefully } from "./leaving.ts";
-import type { Protection } from "./protection.ts";
 
 export type { NodeListener, NodeSettings } from "./contract.ts";
 
@@ -55,8 +56,8 @@ export class MeshNode<Instance extends LocalInstance> {
   readonly policies: PolicyReplica;
   readonly actors: Actors;
   readonly access: AccessControl;
-  /** Limits, admission and injected faults. */
-  readonly protection: Protection;
+  readonly limits: RateLimits;
+  readonly faults: FaultInjection;
   /** Requests in progress at each instance. */
   readonly inFlight: InFlight<Instance>;
   readonly #data: DataNode<Instance>;
@@ -90,12 +91,13 @@ export class MeshNode<Instance extends LocalInstance> {
     this.control = this.#createControl(seams, listener);
     this.#exchange = this.#createExchange(seams);
     this.#data = this.#createDataNode(seams, listener);
-    const { requests, links, gate, access, protection, inFlight } = this.#data;
+    const { requests, links, gate, access, limits, faults, inFlight } = this.#data;
     this.requests = requests;
     this.links = links;
     this.gate = gate;
     this.access = access;
-    this.protection = protection;
+    this.limits = limits;
+    this.faults = faults;
     this.inFlight = inFlight;
     this.actors = this.#createActors(seams, listener, this.#data);
   }
@@ -156,6 +158,11 @@ export class MeshNode<Instance extends LocalInstance> {
     if (!this.#isUninformed) return;
     this.#isUninformed = false;
     this.#publish();
+  }
+
+  /** Of the data path in this thread. */
+  snapshot(): DataSnapshot {
+    return this.#data.snapshot();
   }
 
   /** The current routes; a request keeps those with which it started. */

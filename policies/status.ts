@@ -6,14 +6,12 @@
 import type { PolicyDocument } from "../core/policy.ts";
 import type { ServiceKey } from "../core/types.ts";
 import type { ServiceView } from "../core/view.ts";
-import { isAccessPolicy } from "./access/access-table.ts";
 import { type Condition, dated } from "./documents/condition.ts";
 import { EXTERNAL_HOST_KIND } from "./documents/external-hosts.ts";
-import { GATEWAY_GROUP } from "./documents/kinds.ts";
+import { attachmentOf, GATEWAY_GROUP } from "./documents/kinds.ts";
 import type { PolicyIndex } from "./documents/policy-index.ts";
 import { slipsOf } from "./documents/slips.ts";
 import { externalHostStatus } from "./egress/status.ts";
-import { isInjectedFault } from "./faults/injection.ts";
 import { attach, isGatewayRef, parentOf } from "./gateways/attachment.ts";
 import { granted } from "./gateways/gateway-routing.ts";
 import {
@@ -27,14 +25,12 @@ import {
 import { gatewayOf } from "./gateways/listener-sets.ts";
 import { listenersOf, type Problem } from "./gateways/listeners.ts";
 import { secretStatus } from "./gateways/secret-status.ts";
-import { isRateLimit } from "./limits/rate-limits.ts";
 import { reviewOf } from "./review/review.ts";
 import { backendOf, type ResolveBackend } from "./routes/backends.ts";
 import { isRoute, parentService, Route } from "./routes/route.ts";
 import { validateRoute } from "./routes/route-problem.ts";
 import { winningKind } from "./routes/routing.ts";
 import type { BackendObject, ParentRef } from "./routes/specs.ts";
-import { isServicePolicy } from "./services/settings.ts";
 import { attachedStatus } from "./services/status.ts";
 import { serviceWarnings } from "./services/warnings.ts";
 
@@ -102,14 +98,11 @@ function statusOfKind(
   if (document.kind === "Secret") return secretStatus(document, facts.excludedFrom(document));
   const isKnown = (service: ServiceKey) =>
     (facts.ports(service) ?? facts.service?.(service)) !== undefined;
-  // These policies are cumulative and never conflict.
-  if (isRateLimit(document) || isInjectedFault(document) || isAccessPolicy(document)) {
-    return attachedStatus(document, [], isKnown);
+  const attachment = attachmentOf(document);
+  if (attachment !== undefined) {
+    return attachedStatus(document, attachment === "exclusive" ? documents : [], isKnown);
   }
   if (document.kind === EXTERNAL_HOST_KIND) return externalHostStatus(document, index);
-  if (isServicePolicy(document)) {
-    return attachedStatus(document, documents, isKnown);
-  }
   if (!isRoute(document)) return undefined;
   const route = new Route(document);
   const parents = (route.spec.parentRefs ?? []).flatMap((parentRef) => {

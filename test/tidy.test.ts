@@ -48,7 +48,7 @@ describe("the repository", () => {
   });
 
   it("documents no metric that does not exist", () => {
-    const sources = files.filter(({ path }) => path.startsWith("agent/"));
+    const sources = files.filter(({ path }) => /^(?:agent|policies)\//.test(path));
     const code = sources.map(({ path }) => readFileSync(`${ROOT}/${path}`, "utf8")).join("\n");
     const document = readFileSync(`${ROOT}/docs/api.md`, "utf8");
     const metrics = document.match(/\b(?:grapevine|process|nodejs)_[a-z]\w*[a-z]\b/g) ?? [];

@@ -2,9 +2,9 @@
 import type { LocalInstance } from "../../core/view.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
 import { createAdmissionMetrics } from "../telemetry/admission-metrics.ts";
-import { createLimitMetrics } from "../telemetry/limit-metrics.ts";
 import { createMeshMetrics, type MeshSources } from "../telemetry/mesh-metrics.ts";
 import type { MetricsRegistry } from "../telemetry/metrics.ts";
+import { createPolicyMetrics } from "../telemetry/policy-metrics.ts";
 import { hasOwnInstance, type PresenceSources, presenceOf } from "../telemetry/presence.ts";
 import { createVerdictMetrics } from "../telemetry/verdict-metrics.ts";
 import type { DataState } from "../threads/data-state.ts";
@@ -21,17 +21,14 @@ export function measureNode(
 ): void {
   createMeshMetrics(registry, { ...meshSources(node, data, planes), isRevoked }, VERSIONS);
   createVerdictMetrics(registry, () => watch.ownVerdict());
-  createLimitMetrics(registry, () => data.limits());
+  const hasLimit = createPolicyMetrics(registry, () => data.counters());
   // Admission control remembers instances that are gone, which would bring their series back.
   createAdmissionMetrics(registry, () =>
     data.admission().filter((load) => hasOwnInstance(node.view(), load.service, load.instance)),
   );
   const sources: PresenceSources = {
     view: () => node.view(),
-    hasLimit: (policy, service) =>
-      node.protection.limits
-        .counts()
-        .some((limit) => limit.policy === policy && limit.service === service),
+    hasLimit,
   };
   registry.dropDeparted({
     now: () => performance.now(),

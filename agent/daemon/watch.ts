@@ -61,14 +61,14 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
     eventsAfter: (seq) => reportedAfter(events, seq),
     validityOf: certificateOf,
     isRevoked: parts.isRevoked,
-    drills: () => node.protection.faults.active,
+    drills: () => node.faults.active,
     policiesOf: (service) =>
       policiesInForce(service as ServiceKey, {
         routing: node.routing,
-        faults: node.protection.faults.active,
+        faults: node.faults.active,
         settingsOf: (key, parent) => node.serviceSettings.find(key, parent),
         accessOf: (key) => node.access.policiesOf(key),
-        limitsOf: (key) => node.protection.limits.policiesOf(key),
+        limitsOf: (key) => node.limits.policiesOf(key),
       }),
   });
   return { watch, requests, callers };

@@ -1,13 +1,14 @@
 /** What the data paths of this agent are doing, in all of its threads. */
+
 import { setImmediate } from "node:timers/promises";
+import type { Counter } from "../../core/inbound/inbound-policy.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { RequestsSnapshot } from "../../core/router/requests.ts";
 import type { InstanceView, LocalInstance } from "../../core/view.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
 import type { AdmissionSnapshot } from "../../policies/admission.ts";
-import type { LimitCount } from "../../policies/limits/rate-limits.ts";
 import type { DataThreads } from "./data-threads.ts";
-import { mergeAdmission, mergeLimits, mergeRequests, worstBreaker } from "./merged-state.ts";
+import { mergeAdmission, mergeCounters, mergeRequests, worstBreaker } from "./merged-state.ts";
 
 const SETTLED_MS_MAX = 1_000;
 
@@ -32,15 +33,15 @@ export class DataState {
     return mergeRequests([own, ...others]);
   }
 
-  limits(): readonly LimitCount[] {
-    const own = this.#node().protection.limits.counts();
+  counters(): readonly Counter[] {
+    const own = this.#node().snapshot().counters;
     if (this.#threads === undefined) return own;
-    const others = this.#threads.states().flatMap(({ limits }) => limits);
-    return mergeLimits([...own, ...others], this.#threads.ended.limits);
+    const others = this.#threads.states().flatMap(({ counters }) => counters);
+    return mergeCounters([...own, ...others], this.#threads.ended.counters);
   }
 
   admission(): readonly AdmissionSnapshot[] {
-    const own = this.#node().protection.admission.snapshot();
+    const own = this.#node().snapshot().admission;
     if (this.#threads === undefined) return own;
     const others = this.#threads.states().flatMap(({ admission }) => admission);
     return mergeAdmission([...own, ...others], this.#threads.ended.admission);

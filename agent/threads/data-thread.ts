@@ -169,12 +169,9 @@ export class DataThread {
   }
 
   #state(): ThreadState {
-    const { requests, links, protection, gate, isInboundIdle } = this.#node;
+    const { gate, isInboundIdle } = this.#node;
     return {
-      links: links.snapshot().length,
-      requests: requests.snapshot(),
-      limits: protection.limits.counts(),
-      admission: protection.admission.snapshot(),
+      ...this.#node.snapshot(),
       served: gate.inFlight,
       remaining: this.#remaining?.() ?? 0,
       isInboundIdle,

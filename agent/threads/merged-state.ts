@@ -1,9 +1,10 @@
 /** The state of an agent's data paths, as one: each thread has breakers and counters of its own. */
+
+import type { Counter } from "../../core/inbound/inbound-policy.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { RequestsSnapshot, TargetSnapshot } from "../../core/router/requests.ts";
 import type { AdmissionSnapshot } from "../../policies/admission.ts";
 import type { LimitState } from "../../policies/concurrency-limit.ts";
-import type { LimitCount } from "../../policies/limits/rate-limits.ts";
 import type { ThreadState } from "./messages.ts";
 
 const BREAKER_STATES: readonly BreakerState[] = ["closed", "half-open", "open"];
@@ -47,25 +48,31 @@ function mergeTarget(same: Group<TargetSnapshot>): TargetSnapshot {
 
 /** Keeps the counters of threads that have crashed, so that metrics go on counting from there. */
 export class EndedCounts {
-  limits: readonly LimitCount[] = [];
+  counters: readonly Counter[] = [];
   admission: readonly AdmissionSnapshot[] = [];
 
-  add(state: Pick<ThreadState, "limits" | "admission"> | undefined): void {
+  add(state: Pick<ThreadState, "counters" | "admission"> | undefined): void {
     if (state === undefined) return;
-    this.limits = mergeLimits([...this.limits, ...state.limits]);
+    this.counters = mergeCounters([...this.counters, ...state.counters]);
     const counts = state.admission.map((load) => ({ ...load, state: "free" as const, limit: 0 }));
     this.admission = mergeAdmission([...this.admission, ...counts]);
   }
 }
 
-export function mergeLimits(
-  counts: readonly LimitCount[],
-  ended: readonly LimitCount[] = [],
-): LimitCount[] {
-  return grouped(counts, ({ policy, service }) => `${policy} ${service}`, ended).map((same) => ({
-    ...same[0],
-    refused: sumOf(same, ({ refused }) => refused),
-  }));
+export function mergeCounters(
+  counters: readonly Counter[],
+  ended: readonly Counter[] = [],
+): Counter[] {
+  const seriesOf = (all: readonly Counter[], name: string) =>
+    all.flatMap((counter) => (counter.name === name ? counter.series : []));
+  return grouped(counters, ({ name }) => name).map(([first]) => {
+    const { name } = first;
+    const keyOf = ({ labels }: Counter["series"][number]) => labels.join("\n");
+    const series = grouped(seriesOf(counters, name), keyOf, seriesOf(ended, name)).map((same) => {
+      return { labels: same[0].labels, value: sumOf(same, ({ value }) => value) };
+    });
+    return { ...first, series };
+  });
 }
 
 export function mergeAdmission(

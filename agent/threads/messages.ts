@@ -5,11 +5,9 @@
 
 import type { LinkEvent } from "../../core/link/links.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
-import type { RequestsSnapshot } from "../../core/router/requests.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { InstanceView, LocalInstance } from "../../core/view.ts";
-import type { AdmissionSnapshot } from "../../policies/admission.ts";
-import type { LimitCount } from "../../policies/limits/rate-limits.ts";
+import type { DataSnapshot } from "../../node/data-node.ts";
 import type { ListenerEvent } from "../../transport/http/listener.ts";
 import type { LinkTransportEvent } from "../../transport/link/link-transport.ts";
 import type { DataLoop } from "../../transport/loop/data-loop.ts";
@@ -104,11 +102,7 @@ export type Step =
   | { readonly kind: "retire" | "stopListening" | "drain" | "close"; readonly listener: number };
 
 /** What a data thread is doing. Sent every second while it has requests, and often while the agent leaves. */
-export interface ThreadState {
-  readonly links: number;
-  readonly requests: RequestsSnapshot;
-  readonly limits: readonly LimitCount[];
-  readonly admission: readonly AdmissionSnapshot[];
+export interface ThreadState extends DataSnapshot {
   /** Requests of peers and of this thread at instances of this host. */
   readonly served: number;
   /** While the agent leaves: requests that had begun before, and whether any from peers are left. */

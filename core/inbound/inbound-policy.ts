@@ -7,6 +7,7 @@
  */
 
 import type { GrapevineError } from "../errors.ts";
+import type { PolicyDocument } from "../policy.ts";
 import type { Addressed } from "../stream/opening-extension.ts";
 import type { Pacer } from "../stream/pacer.ts";
 import type { Millis, NodeId, ServiceKey } from "../types.ts";
@@ -48,7 +49,19 @@ export interface ServedAttempt {
   readonly error: GrapevineError | undefined;
 }
 
+/** What a policy counts. Threads add these up, and telemetry exports them, without knowing the policy. */
+export interface Counter {
+  /** The name of the metric. */
+  readonly name: string;
+  readonly help: string;
+  readonly labelNames: readonly string[];
+  readonly series: readonly { readonly labels: readonly string[]; readonly value: number }[];
+}
+
 export interface InboundPolicy {
+  /** Enforces those of the documents that are its own from now on. */
+  compile?(documents: readonly PolicyDocument[]): void;
+  counters?(): readonly Counter[];
   /** Whether the policy also checks an attempt as a call of this service. */
   follows?(addressed: Addressed): boolean;
   /** Whether the policy applies to this service. */
@@ -75,6 +88,14 @@ export class InboundPolicies {
 
   constructor(policies: readonly InboundPolicy[]) {
     this.#policies = policies;
+  }
+
+  compile(documents: readonly PolicyDocument[]): void {
+    for (const policy of this.#policies) policy.compile?.(documents);
+  }
+
+  counters(): readonly Counter[] {
+    return this.#policies.flatMap((policy) => policy.counters?.() ?? NONE);
   }
 
   /** Whether any policy selects the service. If not, the other methods need not be called. */

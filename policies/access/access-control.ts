@@ -37,7 +37,7 @@ export class AccessControl implements InboundPolicy {
     this.seen = new SeenCallers(onCaller);
   }
 
-  update(documents: Iterable<PolicyDocument>): void {
+  compile(documents: Iterable<PolicyDocument>): void {
     this.#table = new AccessTable(documents, this.#table);
   }
 

@@ -2,7 +2,7 @@
  * The kinds of objects that can be applied, and the schemas that this version of Grapevine
  * supports.
  */
-import type { PolicyKey, PolicyObject } from "../../core/policy.ts";
+import type { PolicyDocument, PolicyKey, PolicyObject } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { ACCESS_POLICY } from "./access-policies.ts";
 import { NAMESPACE_SPEC, SERVICE } from "./core-kinds.ts";
@@ -27,7 +27,11 @@ interface Kind {
   /** The fields besides apiVersion, kind, metadata and status. */
   readonly fields: Readonly<Record<string, Schema>>;
   readonly required: readonly string[];
+  readonly attachment?: Attachment;
 }
+
+/** How policies of one kind apply to a service that several name: all of them, or the oldest. */
+type Attachment = "cumulative" | "exclusive";
 
 function gatewayApi(versions: string, spec: Schema, hasNamespace = true): Kind {
   const fields = { spec };
@@ -35,9 +39,9 @@ function gatewayApi(versions: string, spec: Schema, hasNamespace = true): Kind {
   return { group: GATEWAY_GROUP, versions: versions.split(" "), hasNamespace, fields, required };
 }
 
-function own(spec: Schema): Kind {
-  const required = ["spec"];
-  return { group: OWN_GROUP, versions: ["v1"], hasNamespace: true, fields: { spec }, required };
+function own(spec: Schema, attachment: Attachment): Kind {
+  const [fields, required] = [{ spec }, ["spec"]];
+  return { group: OWN_GROUP, versions: ["v1"], hasNamespace: true, fields, required, attachment };
 }
 
 /** Fields of core objects that are not used here are ignored. */
@@ -55,10 +59,10 @@ const KINDS: Readonly<Record<string, Kind>> = {
   ListenerSet: gatewayApi("v1", LISTENER_SET),
   GatewayClass: gatewayApi("v1 v1beta1", GATEWAY_CLASS, false),
   [EXTERNAL_HOST_KIND]: { ...gatewayApi("v1alpha1", EXTERNAL_HOST), group: EXPERIMENTAL_GROUP },
-  ServicePolicy: own(SERVICE_POLICY),
-  AccessPolicy: own(ACCESS_POLICY),
-  RateLimit: own(RATE_LIMIT),
-  [FAULT_KIND]: own(INJECTED_FAULT),
+  ServicePolicy: own(SERVICE_POLICY, "exclusive"),
+  AccessPolicy: own(ACCESS_POLICY, "cumulative"),
+  RateLimit: own(RATE_LIMIT, "cumulative"),
+  [FAULT_KIND]: own(INJECTED_FAULT, "cumulative"),
   Service: core({ spec: SERVICE }),
   Namespace: core({ spec: NAMESPACE_SPEC }, false),
   Secret: core({ type: anything, data: labels, stringData: labels, immutable: anything }),
@@ -88,6 +92,15 @@ const METADATA = {
   finalizers: anything,
   selfLink: anything,
 } as const;
+
+/** Undefined for a kind that does not attach to services. */
+export function attachmentOf({
+  group,
+  kind,
+}: Pick<PolicyDocument, "group" | "kind">): Attachment | undefined {
+  const known = Object.hasOwn(KINDS, kind) ? KINDS[kind] : undefined;
+  return known?.group === group ? known.attachment : undefined;
+}
 
 /** Returns all errors in an object; none if this version fully supports it. */
 export function problemsOf(input: unknown): readonly Problem[] {

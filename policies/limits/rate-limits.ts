@@ -6,7 +6,7 @@
  */
 
 import { GrapevineError } from "../../core/errors.ts";
-import type { InboundPolicy, InboundRequest } from "../../core/inbound/inbound-policy.ts";
+import type { Counter, InboundPolicy, InboundRequest } from "../../core/inbound/inbound-policy.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import { KeyedBuckets } from "../../core/rate/keyed-buckets.ts";
 import type { SharedNumbers } from "../../core/rate/shared-numbers.ts";
@@ -36,6 +36,12 @@ const DEFAULT_INTERVAL = "1s";
  * quickly for that to be worthwhile.
  */
 const TOKENS_SHARED_MS = 10_000;
+
+const RATE_LIMITED = {
+  name: "grapevine_rate_limited_total",
+  help: "Requests and connections beyond a RateLimit; with dry_run, they were still served.",
+  labelNames: ["policy", "service", "dry_run"],
+};
 
 export interface RateLimitSpec {
   readonly limit: {
@@ -114,6 +120,13 @@ export class RateLimits implements InboundPolicy {
     return [...this.#services.values()].flat().map(({ document, service, isDryRun, refused }) => {
       return { policy: `${document.namespace}/${document.name}`, service, isDryRun, refused };
     });
+  }
+
+  counters(): readonly Counter[] {
+    const series = this.counts().map(({ policy, service, isDryRun, refused }) => {
+      return { labels: [policy, service, String(isDryRun)], value: refused };
+    });
+    return [{ ...RATE_LIMITED, series }];
   }
 
   policiesOf(service: ServiceKey): readonly PolicyDocument[] {

@@ -99,7 +99,7 @@ function overlay<Settings extends object>(
   return { ...below, ...Object.fromEntries(changed) };
 }
 
-export function isServicePolicy({ group, kind }: PolicyDocument): boolean {
+function isServicePolicy({ group, kind }: PolicyDocument): boolean {
   return group === OWN_GROUP && kind === "ServicePolicy";
 }
 

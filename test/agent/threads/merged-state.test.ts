@@ -3,13 +3,18 @@ import { BreakerChanges } from "../../../agent/threads/breaker-changes.ts";
 import {
   EndedCounts,
   mergeAdmission,
-  mergeLimits,
+  mergeCounters,
   mergeRequests,
 } from "../../../agent/threads/merged-state.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import { instanceView, nodeId } from "../views.ts";
 
 const service = "default/web" as ServiceKey;
+
+function refused(...values: number[]) {
+  const series = values.map((value) => ({ labels: ["default/few", service], value }));
+  return { name: "refused_total", help: "", labelNames: ["policy", "service"], series };
+}
 
 it("the state of several threads is shown as that of one", () => {
   const target = (instance: string, breaker: "closed" | "open", inFlight: number) => ({
@@ -34,13 +39,7 @@ it("the state of several threads is shown as that of one", () => {
     services: [{ service, retryTokens: 4 }],
     targets: [{ ...target("one", "open", 6), latencyMs: 30 }, target("two", "closed", 1)],
   });
-  const limit = { policy: "default/few", service, isDryRun: false };
-  expect(
-    mergeLimits([
-      { ...limit, refused: 1 },
-      { ...limit, refused: 2 },
-    ]),
-  ).toEqual([{ ...limit, refused: 3 }]);
+  expect(mergeCounters([refused(1), refused(2)])).toEqual([refused(3)]);
   const load = { service, instance: "one", refused: 1, suspicions: 0 };
   const limited = { ...load, state: "limited", limit: 5 } as const;
   const free = { ...load, state: "free", limit: undefined } as const;
@@ -49,12 +48,11 @@ it("the state of several threads is shown as that of one", () => {
 });
 
 it("counters do not fall when a thread crashes", () => {
-  const limit = { policy: "default/few", service, isDryRun: false, refused: 5 };
   const load = { service, instance: "one", refused: 3, suspicions: 1 };
   const ended = new EndedCounts();
-  ended.add({ limits: [limit], admission: [{ ...load, state: "free", limit: undefined }] });
-  expect(mergeLimits([limit], ended.limits)).toEqual([{ ...limit, refused: 10 }]);
-  expect(mergeLimits([], ended.limits)).toEqual([]);
+  ended.add({ counters: [refused(5)], admission: [{ ...load, state: "free", limit: undefined }] });
+  expect(mergeCounters([refused(5)], ended.counters)).toEqual([refused(10)]);
+  expect(mergeCounters([refused()], ended.counters)).toEqual([refused()]);
   expect(mergeAdmission([{ ...load, state: "limited", limit: 5 }], ended.admission)).toEqual([
     { ...load, state: "limited", limit: 5, refused: 6, suspicions: 2 },
   ]);

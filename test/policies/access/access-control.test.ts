@@ -23,7 +23,7 @@ describe("the access control of an agent", () => {
 
   it("names the caller and its request in refusals, but not the query", () => {
     expect(control.selects(ORDERS)).toBe(false);
-    control.update([accessPolicy({ allow: [{ from: ["shop/web"] }] })]);
+    control.compile([accessPolicy({ allow: [{ from: ["shop/web"] }] })]);
     expect(control.selects(ORDERS)).toBe(true);
     expect(ask(GET, "web")).toBeUndefined();
     expect(ask(GET, "job")).toBe("shop/orders does not admit GET /v1 from shop/job");
@@ -37,10 +37,10 @@ describe("the access control of an agent", () => {
   });
 
   it("reports what a dry run would refuse, and admits it", () => {
-    control.update([accessPolicy({ dryRun: true })]);
+    control.compile([accessPolicy({ dryRun: true })]);
     expect(ask(GET, "job")).toBeUndefined();
     expect(reports).toEqual(["true GET /v1 from shop/job: false"]);
-    control.update([]);
+    control.compile([]);
     expect(control.selects(ORDERS)).toBe(false);
   });
 });
