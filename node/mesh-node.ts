@@ -63,6 +63,7 @@ export class MeshNode<Instance extends LocalInstance> {
   readonly #data: DataNode<Instance>;
   readonly #clock: Clock;
   readonly #settings: NodeSettings;
+  readonly #listener: NodeListener;
   readonly #exchange: LimitExchange;
   readonly #questions: QuestionSeams | undefined;
   readonly #threads: ThreadSeams | undefined;
@@ -79,6 +80,7 @@ export class MeshNode<Instance extends LocalInstance> {
   constructor(seams: NodeSeams<Instance>, settings: NodeSettings, listener: NodeListener) {
     this.#clock = seams.clock;
     this.#settings = settings;
+    this.#listener = listener;
     this.#questions = seams.questions;
     this.#threads = seams.threads;
     this.directory = this.#createDirectory(seams);
@@ -117,6 +119,7 @@ export class MeshNode<Instance extends LocalInstance> {
    */
   start(seeds: readonly string[], isNew = false): void {
     this.#isUninformed = isNew;
+    this.#listener.onPolicies?.();
     this.control.start(seeds);
     this.setInstances(this.#instances, this.#failing, this.#maintenance);
   }

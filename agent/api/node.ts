@@ -19,7 +19,7 @@ import type { Registration } from "../registrations/registration.ts";
 import type { RegisteredInstance } from "../registrations/row.ts";
 import type { EventBus } from "../telemetry/events.ts";
 import type { Log } from "../telemetry/log.ts";
-import type { ThreadsStatus } from "../threads/data-threads.ts";
+import type { ThreadsStatus } from "../threads/data-plane.ts";
 import type { Sessions } from "./sessions.ts";
 
 export interface NodeStatus {

@@ -17,8 +17,6 @@ import { revoke } from "./revocations.ts";
 /** How long a program that deregisters waits for the requests that it has been sent. */
 const DEREGISTER_MS_MAX = 1_000;
 
-const NO_THREADS: NodeStatus["dataThreads"] = { running: 0, wanted: 0, restarts: 0, problem: "" };
-
 export function createLocalNode(agent: Agent): LocalNode {
   const { parts } = agent;
   const { node, registrations, forwards, records, clock } = parts;
@@ -31,7 +29,7 @@ export function createLocalNode(agent: Agent): LocalNode {
     requests: parts.requests,
     sessions: parts.sessions,
     log: parts.log,
-    settled: () => parts.data.settled(),
+    settled: () => parts.dataPlane.settled(),
     now: () => clock.now(),
     wall: () => clock.wall(),
     view: () => node.view(),
@@ -41,7 +39,7 @@ export function createLocalNode(agent: Agent): LocalNode {
         | undefined,
     isRevoked: parts.isRevoked,
     status: () => status(agent),
-    breaker: (instance) => parts.data.breakerOf(instance),
+    breaker: (instance) => parts.dataPlane.breakerOf(instance),
     localInstance: (service, id) => registrations.get(service, id),
     register: async (registration) => {
       parts.trust.refuseUncertified(registration.namespace, registration.name);
@@ -78,7 +76,7 @@ export function createLocalNode(agent: Agent): LocalNode {
 }
 
 function status(agent: Agent): NodeStatus {
-  const { node, trust, expiry, maintenance, data, threads } = agent.parts;
+  const { node, trust, expiry, maintenance, data, dataPlane } = agent.parts;
   const { id, name } = trust.identity;
   const self = node.view().members.get(id);
   return {
@@ -93,12 +91,12 @@ function status(agent: Agent): NodeStatus {
     region: self?.region ?? "",
     certificateExpiresAt: expiry.end,
     maintenance: maintenance.list(),
-    links: data.links(),
+    links: data().links,
     addresses: agent.addresses(),
     vip: agent.parts.names.status(),
     encryption: encryption(),
-    dataLoop: agent.dataLoop,
-    dataThreads: threads?.status() ?? NO_THREADS,
+    dataLoop: dataPlane.dataLoop,
+    dataThreads: dataPlane.status(),
   };
 }
 

@@ -7,7 +7,7 @@ import type { MetricsRegistry } from "../telemetry/metrics.ts";
 import { createPolicyMetrics } from "../telemetry/policy-metrics.ts";
 import { hasOwnInstance, type PresenceSources, presenceOf } from "../telemetry/presence.ts";
 import { createVerdictMetrics } from "../telemetry/verdict-metrics.ts";
-import type { DataState } from "../threads/data-state.ts";
+
 import { VERSION } from "../version.ts";
 import type { AgentParts } from "./parts.ts";
 import type { Planes } from "./planes.ts";
@@ -21,10 +21,10 @@ export function measureNode(
 ): void {
   createMeshMetrics(registry, { ...meshSources(node, data, planes), isRevoked }, VERSIONS);
   createVerdictMetrics(registry, () => watch.ownVerdict());
-  const hasLimit = createPolicyMetrics(registry, () => data.counters());
+  const hasLimit = createPolicyMetrics(registry, () => data().counters);
   // Admission control remembers instances that are gone, which would bring their series back.
   createAdmissionMetrics(registry, () =>
-    data.admission().filter((load) => hasOwnInstance(node.view(), load.service, load.instance)),
+    data().admission.filter((load) => hasOwnInstance(node.view(), load.service, load.instance)),
   );
   const sources: PresenceSources = {
     view: () => node.view(),
@@ -38,7 +38,7 @@ export function measureNode(
 
 function meshSources(
   node: MeshNode<LocalInstance>,
-  data: DataState,
+  data: AgentParts["data"],
   planes: Planes,
 ): Omit<MeshSources, "isRevoked"> {
   return {
@@ -46,14 +46,14 @@ function meshSources(
     backendsOf: (service) => node.routing.backendsOf(service),
     inFlight: () => {
       const counts = new Map<string, number>();
-      for (const { service, inFlight } of data.requests().targets) {
+      for (const { service, inFlight } of data().requests.targets) {
         counts.set(service, (counts.get(service) ?? 0) + inFlight);
       }
       return [...counts].map(([service, count]) => ({ service, count }));
     },
     breakers: () =>
-      data.requests().targets.map(({ service, breaker }) => ({ service, state: breaker })),
-    links: () => data.links(),
+      data().requests.targets.map(({ service, breaker }) => ({ service, state: breaker })),
+    links: () => data().links,
     connections: () => planes.control.snapshot().connections.length,
   };
 }

@@ -7,17 +7,17 @@ import type { Logger } from "pino";
 import { formatHostPort, parseHostPort, reachableHost } from "../../transport/addresses.ts";
 import type { ControlEvent, RunningControlTransport } from "../../transport/control/contract.ts";
 import { createControlTransport } from "../../transport/control/control-transport.ts";
-import {
-  createLinkTransport,
-  type LinkTransportEvent,
-  type RunningLinkTransport,
-} from "../../transport/link/link-transport.ts";
+import type { RunningLinkTransport } from "../../transport/link/link-transport.ts";
+import { openDataLoop } from "../../transport/loop/data-loop.ts";
 import type { AgentConfig } from "../config/config.ts";
 import type { Trust } from "../identity/trust.ts";
 import { listenAt } from "../listeners/listen.ts";
 import { logLinks } from "../telemetry/link-log.ts";
 import type { Log } from "../telemetry/log.ts";
-import type { DataThreads } from "../threads/data-threads.ts";
+import type { DataPlane } from "../threads/data-plane.ts";
+import { DataThreads } from "../threads/data-threads.ts";
+import { MainThreadPlane } from "../threads/main-thread-plane.ts";
+import { countThreads, thisHost } from "../threads/thread-count.ts";
 
 export interface Planes {
   readonly control: RunningControlTransport;
@@ -26,12 +26,25 @@ export interface Planes {
   readonly linkAdvertised: string;
 }
 
+/** Rejects with `address_in_use` or `config_invalid`. */
+export async function openDataPlane(
+  config: AgentConfig,
+  trust: Trust,
+  log: Log,
+): Promise<DataPlane> {
+  const count = countThreads(config.dataThreads, thisHost());
+  // The main thread uses the loop in either case: for Gateways, and for the calls of its actors.
+  const dataLoop = await openDataLoop(config.dataLoop);
+  if (count === 0) return new MainThreadPlane(config.linkBind, dataLoop);
+  return DataThreads.start(config, trust, log, count);
+}
+
 export async function openPlanes(
   config: AgentConfig,
   trust: Trust,
   topics: readonly string[],
   log: Log,
-  threads: DataThreads | undefined,
+  dataPlane: DataPlane,
 ): Promise<Planes> {
   const { identity, mesh, checkPeer } = trust;
   const opening = await Promise.allSettled([
@@ -45,7 +58,13 @@ export async function openPlanes(
         report: (event) => logControl(log.component("control"), event),
       }),
     ),
-    openLinks(config, trust, log, threads),
+    dataPlane.openLinks({
+      privateKey: identity.privateKey,
+      certificate: identity.certificate,
+      trustDomain: mesh,
+      check: checkPeer,
+      report: (event) => logLinks(log.component("links"), event),
+    }),
   ]);
   const [control, links] = opening;
   if (control.status === "fulfilled" && links.status === "fulfilled") {
@@ -55,28 +74,6 @@ export async function openPlanes(
   if (control.status === "fulfilled") await control.value.stop();
   if (links.status === "fulfilled") await links.value.close();
   throw control.status === "rejected" ? control.reason : (links as PromiseRejectedResult).reason;
-}
-
-/** With data threads, this one only dials. */
-function openLinks(
-  { linkBind }: AgentConfig,
-  { identity, mesh, checkPeer }: Trust,
-  log: Log,
-  threads: DataThreads | undefined,
-): Promise<RunningLinkTransport> {
-  const options = {
-    privateKey: identity.privateKey,
-    certificate: identity.certificate,
-    trustDomain: mesh,
-    check: checkPeer,
-    report: (event: LinkTransportEvent) => logLinks(log.component("links"), event),
-  };
-  if (threads !== undefined) {
-    return createLinkTransport({ ...options, bind: threads.link, listening: "elsewhere" });
-  }
-  return listenAt(linkBind, "--link-bind", (host, port) =>
-    createLinkTransport({ ...options, bind: formatHostPort(host, port) }),
-  );
 }
 
 function reachable(address: string): string {

@@ -32,7 +32,7 @@ export interface GatewaysOptions {
   readonly trust: Pick<Trust, "identity">;
   readonly log: Log;
   readonly policies: Pick<PolicyReplica, "enforced" | "documents">;
-  readonly front: Omit<ServiceFront, "report">;
+  readonly front: Pick<ServiceFront, "requests" | "opened" | "isOwn">;
   readonly guests: WildcardPorts;
   /** Resolves once names have left these ports to listeners on all addresses. */
   readonly claimPorts: (ports: ReadonlySet<number>) => Promise<void>;

@@ -1,5 +1,5 @@
 /**
- * Opens a port that leads to one service. For HTTP services, each request is routed on its own;
+ * Opens the proxy, or a port that leads to one service. For HTTP services, each request is routed on its own;
  * other protocols are tunnelled.
  */
 
@@ -12,6 +12,7 @@ import { type HostPort, isLoopback } from "../../transport/addresses.ts";
 import {
   createHttpListener,
   createTcpListener,
+  type HttpListenerOptions,
   type Listener,
   type ListenerEvent,
 } from "../../transport/http/listener.ts";
@@ -46,6 +47,10 @@ export interface ServiceFront {
   /** True if this agent itself opened the connection. */
   readonly isOwn: (socket: Socket) => boolean;
   readonly view: () => MeshView;
+  /** The workload that a client of the proxy identifies itself as. */
+  readonly userOf: NonNullable<HttpListenerOptions["userOf"]>;
+  /** The proxy's socket, if systemd has opened it. */
+  readonly proxyDescriptor?: number | undefined;
   /** Whether other threads listen at the same addresses. */
   readonly isShared?: boolean;
   /** Set if a Gateway of this agent has the port on all addresses. */
@@ -68,19 +73,35 @@ export type OpenServiceListener = (
   target: ServicePort,
 ) => Promise<ServiceListener>;
 
-export function serviceListeners(common: ServiceFront): OpenServiceListener {
-  return (address, name, target) => {
-    const { service, instance, protocol } = target;
-    const mode = {
-      kind: "service",
-      service,
-      instance,
-      get port() {
-        return target.port ?? forwardPort({ service, port: undefined }, common.view());
-      },
-      refusesPages: isLoopback(address.host),
-    } as const;
-    const options = { ...common, ...address, name, mode };
-    return protocol === "tcp" ? createTcpListener(options) : createHttpListener(options);
-  };
+/** Listens in this thread. Without a target, the listener is the HTTP proxy. */
+export function openListener(
+  front: ServiceFront,
+  address: HostPort,
+  name: string,
+  target?: ServicePort,
+): Promise<ServiceListener> {
+  const { userOf, proxyDescriptor: descriptor, view, ...common } = front;
+  const options = { ...common, ...address, name };
+  if (target === undefined) {
+    const protocolOf = (service: ServiceKey) => view().services.get(service)?.protocol;
+    return createHttpListener({
+      ...options,
+      mode: { kind: "proxy" },
+      descriptor,
+      protocolOf,
+      userOf,
+    });
+  }
+  const { service, instance, protocol } = target;
+  const mode = {
+    kind: "service",
+    service,
+    instance,
+    get port() {
+      return target.port ?? forwardPort({ service, port: undefined }, view());
+    },
+    refusesPages: isLoopback(address.host),
+  } as const;
+  const create = protocol === "tcp" ? createTcpListener : createHttpListener;
+  return create({ ...options, mode });
 }

@@ -3,11 +3,11 @@
 import type { Clock } from "../../core/seams.ts";
 import type { Millis } from "../../core/types.ts";
 import type { LocalInstance, MeshView } from "../../core/view.ts";
+import type { DataSnapshot } from "../../node/data-node.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
 import type { BrokenInstance, Condition, Doubt } from "../../observe/report.ts";
 import { nameOfMember } from "../../observe/surroundings.ts";
 import type { DescriptorUse } from "../telemetry/descriptors.ts";
-import type { DataState } from "../threads/data-state.ts";
 
 /** Rows of each kind in one answer. */
 const ROWS_MAX = 500;
@@ -34,7 +34,7 @@ export class RecentDelays {
 
 export interface ConditionSources {
   readonly node: MeshNode<LocalInstance>;
-  readonly data: DataState;
+  readonly data: () => DataSnapshot;
   readonly clock: Clock;
   readonly startedMs: number;
   readonly delays: RecentDelays;
@@ -47,6 +47,7 @@ export function ownCondition(sources: ConditionSources): Condition {
   const { node, data, clock, startedMs, delays, descriptors, reasons } = sources;
   const use = descriptors?.();
   const view = node.view();
+  const { requests, links } = data();
   const doubts: Doubt[] = [];
   for (const member of view.members.values()) {
     if (member.state === "alive" || doubts.length >= ROWS_MAX) continue;
@@ -54,7 +55,7 @@ export function ownCondition(sources: ConditionSources): Condition {
   }
   const breakers: BrokenInstance[] = [];
   const waiting = new Map<string, number>();
-  for (const { service, instance, agent, breaker, inFlight } of data.requests().targets) {
+  for (const { service, instance, agent, breaker, inFlight } of requests.targets) {
     if (breaker !== "closed" && breakers.length < ROWS_MAX) {
       breakers.push({ service, instance, state: breaker });
     }
@@ -66,7 +67,7 @@ export function ownCondition(sources: ConditionSources): Condition {
   return {
     wallMs: Math.round(clock.wall()),
     startedMs,
-    links: data.links(),
+    links,
     delayMs: delays.sumMs(clock.now()),
     descriptors: use?.open ?? 0,
     descriptorsMax: use?.max ?? 0,

@@ -1,23 +1,21 @@
 /** Connects the data threads with the other parts of an agent. */
+
 import { ONE_WAY } from "../../core/link/config.ts";
 import type { NodeId } from "../../core/types.ts";
-import type { NodeListener, ThreadSeams } from "../../node/contract.ts";
 import type { LeavingData } from "../../node/leaving.ts";
 import type { Maintenance } from "../registrations/maintenance.ts";
 import type { Registrations } from "../registrations/registrations.ts";
+import type { Attachment } from "./data-plane.ts";
 import type { DataThreads } from "./data-threads.ts";
 import type { InstanceData } from "./messages.ts";
-import { type ReportSources, ThreadReports } from "./thread-reports.ts";
+import type { ReportSources, ThreadReports } from "./thread-reports.ts";
 
-export interface AttachedThreads {
-  readonly seams: ThreadSeams;
-  /** Also tells the threads what they need to know. */
-  readonly listener: NodeListener;
-}
-
-export function attachThreads(threads: DataThreads, sources: ReportSources): AttachedThreads {
-  const reports = new ThreadReports(sources);
-  threads.connect(reports);
+/** The listener also tells the threads what they need to know. */
+export function attachThreads(
+  threads: DataThreads,
+  reports: ThreadReports,
+  sources: ReportSources,
+): Attachment {
   const seams = {
     shared: threads.shared,
     linkConfig: { features: ONE_WAY },
@@ -26,7 +24,7 @@ export function attachThreads(threads: DataThreads, sources: ReportSources): Att
   };
   const { listener, node } = sources;
   return {
-    seams,
+    threads: seams,
     listener: {
       ...listener,
       onView: (view, former) => {

@@ -14,15 +14,14 @@ import { DataNode } from "../../node/data-node.ts";
 import { PublishedPortions } from "../../policies/limits/thread-portions.ts";
 import { parseHostPort } from "../../transport/addresses.ts";
 import { systemRandom } from "../../transport/entropy.ts";
-import { createHttpListener } from "../../transport/http/listener.ts";
 import type { RunningLinkTransport } from "../../transport/link/link-transport.ts";
 import { flushAtTurnEnd } from "../../transport/loop/turn-end.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { Workloads } from "../identity/workloads.ts";
 import {
+  openListener,
   type ServiceFront,
   type ServiceListener,
-  serviceListeners,
 } from "../listeners/service-listener.ts";
 import { Upstreams } from "../listeners/upstreams.ts";
 import { ForwardedCalls } from "./forwarded-calls.ts";
@@ -96,16 +95,7 @@ export class DataThread {
   async listen({ listener, address, name, target }: ListenerData): Promise<void> {
     const place = parseHostPort(address);
     if (place === undefined) return;
-    const opened = await (target === undefined
-      ? createHttpListener({
-          ...this.#front,
-          ...place,
-          name,
-          mode: { kind: "proxy" },
-          protocolOf: (service) => this.#view.services.get(service)?.protocol,
-          userOf: (authorization) => this.#workloads.identify(authorization),
-        })
-      : serviceListeners(this.#front)(place, name, target));
+    const opened = await openListener(this.#front, place, name, target);
     this.#listeners.set(listener, opened);
   }
 
@@ -225,6 +215,7 @@ export class DataThread {
       opened: this.#opened.promise,
       isOwn: (socket) => this.#upstreams.owns(socket),
       view: () => this.#view,
+      userOf: (authorization) => this.#workloads.identify(authorization),
       isShared: this.#options.setup.isShared,
     };
   }

@@ -2,30 +2,35 @@
  * The data threads of an agent, seen from its main thread. It starts them, tells them about the mesh, and
  * replaces one that has crashed.
  */
+
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { InstanceView } from "../../core/view.ts";
+import type { DataSnapshot } from "../../node/data-node.ts";
 import { type HostPort, parseHostPort } from "../../transport/addresses.ts";
 import { listenFailure } from "../../transport/http/listener.ts";
+import {
+  createLinkTransport,
+  type LinkTransportOptions,
+  type RunningLinkTransport,
+} from "../../transport/link/link-transport.ts";
 import type { DataLoop } from "../../transport/loop/data-loop.ts";
 import type { AgentConfig } from "../config/config.ts";
 import type { Trust } from "../identity/trust.ts";
 import { listenAt } from "../listeners/listen.ts";
-import type { ServiceListener } from "../listeners/service-listener.ts";
+import type { ServiceListener, ServicePort } from "../listeners/service-listener.ts";
 import type { Log } from "../telemetry/log.ts";
-import { EndedCounts } from "./merged-state.ts";
-import type {
-  ListenerData,
-  Step,
-  ThreadSetup,
-  ThreadState,
-  ToData,
-  TrustData,
-} from "./messages.ts";
+import { attachThreads } from "./attached-threads.ts";
+import type { Attachment, DataPlane, DataPlaneSources, ThreadsStatus } from "./data-plane.ts";
+import { EndedCounts, worstBreaker } from "./merged-state.ts";
+import type { ListenerData, Step, ThreadSetup, ThreadState, ToData } from "./messages.ts";
 import { CAN_SHARE_PORTS, reservePort } from "./reserved-port.ts";
 import { createSharedMemory, MemoryNumbers } from "./shared-memory.ts";
-import { countThreads, thisHost } from "./thread-count.ts";
-import type { ThreadReports } from "./thread-reports.ts";
+import { createThreadMetrics } from "./thread-metrics.ts";
+import { type ReportSources, ThreadReports } from "./thread-reports.ts";
+import { trustData } from "./thread-trust.ts";
+import type { WholeUpdate } from "./thread-updates.ts";
 import { ThreadUpdates } from "./thread-updates.ts";
 import { ThreadWorker } from "./thread-worker.ts";
 
@@ -34,28 +39,18 @@ const RESTART_MS = 100;
 const RESTART_MS_MAX = 5_000;
 const STABLE_MS = 30_000;
 
-export interface ThreadsStatus {
-  /** How many serve requests now, and how many should. 0 if the main thread does. */
-  readonly running: number;
-  readonly wanted: number;
-  /** Threads that have crashed and were replaced. */
-  readonly restarts: number;
-  /** Why there are fewer than configured, or "". */
-  readonly problem: string;
-}
-
 type FixedSetup = Omit<
   ThreadSetup,
   "thread" | "now" | "monotonicNs" | "trust" | "updates" | "listeners"
 >;
 
-export class DataThreads {
+const SETTLED_MS_MAX = 1_000;
+
+export class DataThreads implements DataPlane {
   readonly updates: ThreadUpdates;
-  /** HOST:PORT where they listen for other agents. */
-  readonly link: string;
   readonly shared: MemoryNumbers;
   /** What threads that have crashed had counted. */
-  readonly ended = new EndedCounts();
+  readonly #ended = new EndedCounts();
   readonly #setup: FixedSetup;
   readonly #trust: Trust;
   readonly #log: Log;
@@ -64,9 +59,10 @@ export class DataThreads {
   /** For applications. */
   readonly #listeners = new Map<number, ListenerData>();
   readonly #workers = new Map<number, ThreadWorker>();
-  /** What was reported before `connect`. */
+  /** What was reported before `attach`. */
   readonly #early: (() => void)[] = [];
   #reports: ThreadReports | undefined;
+  #node: ReportSources["node"] | undefined;
   #dataLoop: DataLoop = { loop: "net", problem: "" };
   #lastListener = 0;
   #restarts = 0;
@@ -82,17 +78,19 @@ export class DataThreads {
     this.#wanted = CAN_SHARE_PORTS ? wanted : 1;
     this.#problem =
       this.#wanted === wanted ? "" : "this system does not let several threads listen on a port";
-    this.link = setup.link;
     this.shared = new MemoryNumbers(setup.memory, 0);
     this.updates = new ThreadUpdates(setup.self, (message) => this.#tellAll(message));
     this.tellTrust();
   }
 
   /** Resolves once they listen. Rejects with `address_in_use` or `config_invalid`. */
-  static async open(config: AgentConfig, trust: Trust, log: Log): Promise<DataThreads | undefined> {
+  static async start(
+    config: AgentConfig,
+    trust: Trust,
+    log: Log,
+    count: number,
+  ): Promise<DataThreads> {
     const { linkBind, dataLoop, namespace, sampledShare, egress } = config;
-    const dataThreads = countThreads(config.dataThreads, thisHost());
-    if (dataThreads === 0) return undefined;
     const reserved = await listenAt(linkBind, "--link-bind", reservePort);
     try {
       const setup: FixedSetup = {
@@ -107,8 +105,8 @@ export class DataThreads {
         link: reserved.address,
         isShared: CAN_SHARE_PORTS,
       };
-      const threads = new DataThreads(setup, trust, log, dataThreads);
-      threads.updates.set({ kind: "egress", egress });
+      const threads = new DataThreads(setup, trust, log, count);
+      threads.update({ kind: "egress", egress });
       await threads.#startAll();
       return threads;
     } finally {
@@ -130,15 +128,42 @@ export class DataThreads {
     return [...this.#workers.values()].flatMap(({ state }) => (state === undefined ? [] : [state]));
   }
 
-  /** Of the threads in which an instance has one that is not closed. */
-  breakersOf(instance: InstanceView): readonly BreakerState[] {
-    return this.#reports?.breakersOf(instance) ?? [];
+  /** The main thread only dials: the data threads listen for other agents. */
+  openLinks(options: Omit<LinkTransportOptions, "bind">): Promise<RunningLinkTransport> {
+    return createLinkTransport({ ...options, bind: this.#setup.link, listening: "elsewhere" });
   }
 
-  /** From now on, `reports` handles what the threads report. */
-  connect(reports: ThreadReports): void {
+  attach(sources: DataPlaneSources): Attachment {
+    const reports = new ThreadReports(sources);
+    this.#node = sources.node;
     this.#reports = reports;
     for (const handle of this.#early.splice(0)) handle();
+    createThreadMetrics(sources.registry, () => this.status());
+    return attachThreads(this, reports, sources);
+  }
+
+  update(change: WholeUpdate): void {
+    this.updates.set(change);
+  }
+
+  snapshots(): readonly DataSnapshot[] {
+    const own = this.#node === undefined ? [] : [this.#node().snapshot()];
+    return this.#ended.addedTo([...own, ...this.states()]);
+  }
+
+  breakerOf(instance: InstanceView): BreakerState {
+    const own = this.#node?.().requests.breakerOf(instance) ?? "closed";
+    return worstBreaker([own, ...(this.#reports?.breakersOf(instance) ?? [])]);
+  }
+
+  /** A thread that does not respond is not waited for. */
+  async settled(): Promise<void> {
+    const timeout = Promise.withResolvers<void>();
+    const timer = setTimeout(timeout.resolve, SETTLED_MS_MAX);
+    await Promise.race([this.ask({ kind: "settle" }), timeout.promise]);
+    clearTimeout(timer);
+    // Their records are read after the turn in which they arrive.
+    await nextTurn();
   }
 
   /** After a change of the certificate, the trusted roots or the revoked certificates. */
@@ -151,10 +176,10 @@ export class DataThreads {
     this.#tellAll({ kind: "gone", peer, isDead });
   }
 
-  /** Listens for applications in all threads. Rejects with `address_in_use` or `invalid_argument`. */
   async listen(
     { host, port }: HostPort,
-    data: Pick<ListenerData, "name" | "target">,
+    name: string,
+    target?: ServicePort,
   ): Promise<ServiceListener> {
     const reserved = await reservePort(host, port).catch((error: Error) => {
       throw listenFailure(host, port, error);
@@ -162,7 +187,7 @@ export class DataThreads {
     const { address } = reserved;
     this.#lastListener += 1;
     const listener = this.#lastListener;
-    const opened = { ...data, listener, address };
+    const opened = { name, target, listener, address };
     this.#listeners.set(listener, opened);
     await this.ask({ kind: "listen", ...opened });
     reserved.release();
@@ -181,7 +206,6 @@ export class DataThreads {
     };
   }
 
-  /** Serves applications; until then, their connections wait. */
   async open(): Promise<void> {
     this.#isOpen = true;
     await this.ask({ kind: "open" });
@@ -236,7 +260,7 @@ export class DataThreads {
 
   /** The others continue with its share of new connections until it is replaced. */
   #onEnded(thread: number, error: Error | undefined, livedMs: number): void {
-    this.ended.add(this.#workers.get(thread)?.state);
+    this.#ended.add(this.#workers.get(thread)?.state);
     this.#workers.delete(thread);
     this.shared.forget(thread);
     this.#reports?.onThreadEnded(thread);
@@ -265,10 +289,4 @@ export class DataThreads {
   async #terminateAll(): Promise<void> {
     await Promise.all([...this.#workers.values()].map((worker) => worker.terminate()));
   }
-}
-
-function trustData({ identity, revocations }: Trust): TrustData {
-  const { certificate, trustDomain, roots } = identity;
-  const lists = [...revocations.all()].map(({ message }) => message);
-  return { certificate, trustDomain, roots, revocations: lists };
 }

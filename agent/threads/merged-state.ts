@@ -3,6 +3,7 @@
 import type { Counter } from "../../core/inbound/inbound-policy.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { RequestsSnapshot, TargetSnapshot } from "../../core/router/requests.ts";
+import type { DataSnapshot } from "../../node/data-node.ts";
 import type { AdmissionSnapshot } from "../../policies/admission.ts";
 import type { LimitState } from "../../policies/concurrency-limit.ts";
 import type { ThreadState } from "./messages.ts";
@@ -13,6 +14,16 @@ const LIMIT_STATES: readonly LimitState[] = ["free", "experiment", "limited"];
 /** The state that concerns operators most. */
 export function worstBreaker(states: readonly BreakerState[]): BreakerState {
   return worst(BREAKER_STATES, states);
+}
+
+export function mergeSnapshots(snapshots: readonly DataSnapshot[]): DataSnapshot {
+  return {
+    links: sumOf(snapshots, ({ links }) => links),
+    // One thread, too, may list a service several times: once for each parent with settings.
+    requests: mergeRequests(snapshots.map(({ requests }) => requests)),
+    counters: mergeCounters(snapshots.flatMap(({ counters }) => counters)),
+    admission: mergeAdmission(snapshots.flatMap(({ admission }) => admission)),
+  };
 }
 
 export function mergeRequests(snapshots: readonly RequestsSnapshot[]): RequestsSnapshot {
@@ -56,6 +67,19 @@ export class EndedCounts {
     this.counters = mergeCounters([...this.counters, ...state.counters]);
     const counts = state.admission.map((load) => ({ ...load, state: "free" as const, limit: 0 }));
     this.admission = mergeAdmission([...this.admission, ...counts]);
+  }
+
+  /** The first snapshot then carries all counts. A row that no running thread has stays gone. */
+  addedTo(snapshots: readonly DataSnapshot[]): readonly DataSnapshot[] {
+    if (this.counters.length + this.admission.length === 0) return snapshots;
+    const all = mergeSnapshots(snapshots);
+    const counters = mergeCounters(all.counters, this.counters);
+    const admission = mergeAdmission(all.admission, this.admission);
+    return snapshots.map((snapshot, at) =>
+      at === 0
+        ? { ...snapshot, counters, admission }
+        : { ...snapshot, counters: [], admission: [] },
+    );
   }
 }
 

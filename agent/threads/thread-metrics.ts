@@ -1,7 +1,7 @@
 /** Metrics of the threads that serve requests. */
 
 import type { MetricsRegistry } from "../telemetry/metrics.ts";
-import type { ThreadsStatus } from "./data-threads.ts";
+import type { ThreadsStatus } from "./data-plane.ts";
 
 export function createThreadMetrics(registry: MetricsRegistry, status: () => ThreadsStatus): void {
   const running = registry

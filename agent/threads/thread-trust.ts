@@ -1,7 +1,9 @@
 /** Whom a data thread trusts: what the main thread has told it last. */
+
 import { Revocations } from "../../core/trust/revocations.ts";
 import type { PeerCheck } from "../../transport/identity/peer-check.ts";
 import { KeyVerifier } from "../../transport/identity/signing.ts";
+import type { Trust } from "../identity/trust.ts";
 import { certificateJudge, peerCheck } from "../identity/trust.ts";
 import type { TrustData } from "./messages.ts";
 
@@ -30,4 +32,11 @@ export class ThreadTrust {
     for (const list of data.revocations) this.#revocations.take(list);
     return isNew;
   }
+}
+
+/** What a data thread needs of the agent's trust. */
+export function trustData({ identity, revocations }: Trust): TrustData {
+  const { certificate, trustDomain, roots } = identity;
+  const lists = [...revocations.all()].map(({ message }) => message);
+  return { certificate, trustDomain, roots, revocations: lists };
 }

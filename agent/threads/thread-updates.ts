@@ -9,11 +9,14 @@ import { policiesBetween } from "./policy-changes.ts";
 import { changesBetween, emptyView } from "./view-changes.ts";
 
 /** Messages that replace all earlier ones of their kind. */
-type Whole = Extract<ThreadUpdate, { kind: "instances" | "trust" | "egress" | "workloads" }>;
+export type WholeUpdate = Extract<
+  ThreadUpdate,
+  { kind: "instances" | "trust" | "egress" | "workloads" }
+>;
 
 export class ThreadUpdates {
   readonly #tellAll: (message: ThreadUpdate) => void;
-  readonly #whole = new Map<Whole["kind"], Whole>();
+  readonly #whole = new Map<WholeUpdate["kind"], WholeUpdate>();
   readonly #empty: MeshView;
   #view: MeshView;
   #policies: readonly PolicyDocument[] = [];
@@ -36,7 +39,7 @@ export class ThreadUpdates {
     this.#tellAll({ kind: "policies", change });
   }
 
-  set(message: Whole): void {
+  set(message: WholeUpdate): void {
     this.#whole.set(message.kind, message);
     this.#tellAll(message);
   }

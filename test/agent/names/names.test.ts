@@ -4,7 +4,7 @@
 import * as http from "node:http";
 import { connect, createServer, type Server } from "node:net";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { serviceListeners } from "../../../agent/listeners/service-listener.ts";
+import { openListener } from "../../../agent/listeners/service-listener.ts";
 import { Names, type NamesOptions } from "../../../agent/names/names.ts";
 import { parseAddressBlock } from "../../../core/dns/address-block.ts";
 import type { InstanceView, MeshView } from "../../../core/view.ts";
@@ -47,13 +47,18 @@ async function start(options: Partial<NamesOptions> = {}): Promise<void> {
     },
     view: () => view,
     warn: (text) => expect(text).toBe("no warning"),
-    openListener: serviceListeners({
-      requests: rig.path.requests,
-      report: () => undefined,
-      opened: Promise.resolve(),
-      isOwn: () => false,
-      view: () => view,
-    }),
+    openListener: (...port) =>
+      openListener(
+        {
+          requests: rig.path.requests,
+          report: () => undefined,
+          opened: Promise.resolve(),
+          isOwn: () => false,
+          view: () => view,
+          userOf: () => undefined,
+        },
+        ...port,
+      ),
     opened: Promise.resolve(),
     ...options,
   });
