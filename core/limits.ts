@@ -100,3 +100,6 @@ export const LABELS_MAX = 32;
 
 /** Threads of an agent that serve requests, besides its main thread. */
 export const DATA_THREADS_MAX = 16;
+
+/** After this time, an agent that has reached no other member serves what it knows. */
+export const FIRST_SYNC_MS_MAX = 2_000;

@@ -116,6 +116,19 @@ export interface NodeSettings {
   readonly propagation?: Propagation | undefined;
 }
 
+/** What a node has kept from its last run. */
+export interface StoredState {
+  readonly policies: readonly Uint8Array[];
+  readonly documents: readonly Uint8Array[];
+  readonly peers: readonly KnownPeer[];
+}
+
+/** A member, and where its control plane was last reached. */
+export interface KnownPeer {
+  readonly id: NodeId;
+  readonly bind: string;
+}
+
 export interface NodeListener {
   /** Omit it if views are not followed: they are then built on demand only. */
   onView?(view: MeshView, former: MeshView): void;
@@ -123,6 +136,8 @@ export interface NodeListener {
   onLinkEvent(event: LinkEvent): void;
   /** A directory statement to persist for the next start. */
   onDocument(owner: NodeId, message: Uint8Array, part: number): void;
+  /** A policy or document of the stored state is no longer needed. */
+  onObsolete?(message: Uint8Array): void;
   /** Routes and other policies have changed. */
   onPolicies?(): void;
   /** A policy to persist for the next start; without a message it is obsolete. */

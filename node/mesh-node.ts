@@ -34,6 +34,7 @@ import type {
   NodeSeams,
   NodeSettings,
   QuestionSeams,
+  StoredState,
   ThreadSeams,
 } from "./contract.ts";
 import { DataNode, type DataSnapshot } from "./data-node.ts";
@@ -113,15 +114,34 @@ export class MeshNode<Instance extends LocalInstance> {
   }
 
   /**
-   * Starts the control plane, dials the seeds, and publishes the instances set so far. A node that is
-   * `new` to the mesh, and so has no policies on disk, offers none of them before `offer`: they would be
-   * open to all callers.
+   * Restores what was stored, dials the seeds and the members that it remembers, and calls `done`
+   * once it knows the mesh or has none to join, or with false after `timeoutMs`. Until then, a node
+   * that is new to the mesh offers no instances: without the policies, they would be open to all.
    */
-  start(seeds: readonly string[], isNew = false): void {
-    this.#isUninformed = isNew;
-    this.#listener.onPolicies?.();
+  boot(
+    stored: StoredState,
+    seeds: readonly string[],
+    timeoutMs: number,
+    done: (hasJoined: boolean) => void,
+  ): void {
+    const isAlone = seeds.length + stored.peers.length === 0;
+    this.#restorePolicies(stored.policies);
+    this.#isUninformed = !isAlone && stored.peers.length === 0;
     this.control.start(seeds);
     this.setInstances(this.#instances, this.#failing, this.#maintenance);
+    for (const message of stored.documents) {
+      if (this.control.restore(message) !== "applied") this.#listener.onObsolete?.(message);
+    }
+    this.control.withMembership((membership, now, output) => {
+      for (const { id, bind } of stored.peers) membership.learnAddress(id, bind, now, output);
+    });
+    if (isAlone) done(true);
+    else {
+      this.whenJoined(timeoutMs, (hasJoined) => {
+        this.#offer();
+        done(hasJoined);
+      });
+    }
   }
 
   /**
@@ -156,9 +176,8 @@ export class MeshNode<Instance extends LocalInstance> {
     this.#publish();
   }
 
-  /** This node has the mesh's policies, or there are none. */
-  offer(): void {
-    if (!this.#isUninformed) return;
+  #offer(): void {
+    if (!this.#isUninformed || this.#isStopped) return;
     this.#isUninformed = false;
     this.#publish();
   }
@@ -177,11 +196,14 @@ export class MeshNode<Instance extends LocalInstance> {
     return this.#data.serviceSettings;
   }
 
-  /** Takes a policy that was on disk, before start; false if it is obsolete. */
-  restorePolicy(message: Uint8Array): boolean {
-    const isTaken = this.policies.restore(message);
-    if (isTaken) this.#compilePolicies();
-    return isTaken;
+  /** Compiles once: after each policy, it would take quadratic time. */
+  #restorePolicies(messages: readonly Uint8Array[]): void {
+    if (messages.length === 0) return;
+    for (const message of messages) {
+      if (!this.policies.restore(message)) this.#listener.onObsolete?.(message);
+    }
+    this.#compilePolicies();
+    this.#listener.onPolicies?.();
   }
 
   #compilePolicies(): void {

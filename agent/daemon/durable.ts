@@ -2,12 +2,14 @@
  * Adapts the agent's database to its users: registrations, and data learned from other agents,
  * which only speeds up the next start.
  */
+
 import { parseServiceName } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
 import { PolicyStore } from "../../membership/policies/policy-store.ts";
 import { type PolicyStatement, readPolicy } from "../../membership/policies/statement.ts";
+import type { KnownPeer, StoredState } from "../../node/contract.ts";
 import { FORMAT_MAX, storedFormatOf } from "../../policies/stored-format.ts";
 import type { AgentState } from "../../transport/storage/contract.ts";
 import type { PolicyFormats } from "../../transport/storage/policy-table.ts";
@@ -70,6 +72,8 @@ export class MeshCache {
   readonly #state: AgentState;
   readonly #self: NodeId;
   readonly #binds = new Map<NodeId, string>();
+  /** How to delete each entry that is being restored. */
+  readonly #lent = new Map<Uint8Array, () => void>();
 
   constructor(state: AgentState, self: NodeId) {
     this.#state = state;
@@ -77,18 +81,27 @@ export class MeshCache {
     for (const { id, bind } of state.knownPeers()) this.#binds.set(id, bind);
   }
 
-  peers(): readonly { readonly id: NodeId; readonly bind: string }[] {
+  peers(): readonly KnownPeer[] {
     return [...this.#binds].map(([id, bind]) => ({ id, bind }));
   }
 
-  /**
-   * Passes every statement on disk to `take`, and deletes those it refuses because their lease is
-   * over.
-   */
-  restore(take: (message: Uint8Array) => boolean): void {
-    for (const document of this.#state.documents()) {
-      if (!take(document.bytes)) this.#state.deleteDocument(document);
-    }
+  /** Lends what is on disk to `restore`, which may `discard` parts of it. */
+  lend(restore: (stored: StoredState) => void): void {
+    const state = this.#state;
+    const policies = state.policies().map(({ hash, bytes }) => {
+      this.#lent.set(bytes, () => state.keepPolicy(hash, undefined));
+      return bytes;
+    });
+    const documents = state.documents().map((document) => {
+      this.#lent.set(document.bytes, () => state.deleteDocument(document));
+      return document.bytes;
+    });
+    restore({ policies, documents, peers: this.peers() });
+    this.#lent.clear();
+  }
+
+  discard(message: Uint8Array): void {
+    this.#lent.get(message)?.();
   }
 
   keepStatement(owner: NodeId, message: Uint8Array, part: number): void {

@@ -54,6 +54,7 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
     },
     onLinkEvent: (event) => observeLink(event, members.nameOf(event.peer), events, log),
     onDocument: (owner, message, part) => meshCache.keepStatement(owner, message, part),
+    onObsolete: (message) => meshCache.discard(message),
     onPolicies: () => void ports().gateways.update(),
     onPolicy: (hash, message) => state.keepPolicy(hash, message),
     onRevocations: () => {

@@ -3,8 +3,10 @@
  * everything except the loss of the disk; data written in the last few seconds without a sync is
  * lost in a power failure.
  */
+
 import type { NodeId } from "../../core/types.ts";
 import type { InstanceEntry } from "../../membership/directory/document.ts";
+import type { KnownPeer } from "../../node/contract.ts";
 
 /** Written pages reach the disk without a sync after about this time. */
 const UNSYNCED_US = 5_000_000;
@@ -49,6 +51,10 @@ export class Disk {
   #common: ReadonlyMap<string, Written> = new Map();
   /** Documents written since, which take precedence. */
   readonly #documents = new Map<string, Written>();
+  /** The members on all disks at the start of the run. */
+  #commonPeers: ReadonlyMap<NodeId, string> = new Map();
+  /** Their addresses as written since; undefined for a member that was forgotten. */
+  readonly #peers = new Map<NodeId, string | undefined>();
 
   /** Called before each start. */
   takeSnapshot(): void {
@@ -98,8 +104,22 @@ export class Disk {
     if (!this.isFull) this.#documents.set(writtenKey(owner, part), { owner, message, at });
   }
 
-  /** Starts with these documents, which are shared, not copied. */
-  beginWith(common: ReadonlyMap<string, Written>): void {
+  keepPeer(id: NodeId, bind: string): void {
+    if (!this.isFull) this.#peers.set(id, bind);
+  }
+
+  forgetPeer(id: NodeId): void {
+    if (!this.isFull) this.#peers.set(id, undefined);
+  }
+
+  peers(): readonly KnownPeer[] {
+    const all = new Map([...this.#commonPeers, ...this.#peers]);
+    return [...all].flatMap(([id, bind]) => (bind === undefined ? [] : [{ id, bind }]));
+  }
+
+  /** Starts with these documents and members, which are shared, not copied. */
+  beginWith(common: ReadonlyMap<string, Written>, peers: ReadonlyMap<NodeId, string>): void {
+    this.#commonPeers = peers;
     this.#common = common;
     this.#documents.clear();
   }
@@ -143,6 +163,8 @@ export class Disk {
     this.epoch = 0;
     this.#syncedEpoch = 0;
     this.registrations.clear();
+    this.#commonPeers = new Map();
+    this.#peers.clear();
     this.forgetDocuments();
   }
 }

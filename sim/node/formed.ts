@@ -6,7 +6,7 @@
 
 import { Members } from "../../membership/detector/members.ts";
 import { FingerprintTree } from "../../membership/directory/fingerprint-tree.ts";
-import { REGION, type SimAgent } from "./agent.ts";
+import { REGION } from "./agent.ts";
 import { type Written, writtenKey } from "./disk.ts";
 import type { Fleet } from "./fleet.ts";
 
@@ -27,18 +27,12 @@ export function formMesh(fleet: Fleet): void {
     }
   }
   const documents = documentsOf(store, fleet.world.now);
-  for (const agent of agents) takeOver(agent, members, store, documents);
-}
-
-function takeOver(
-  { node, host, control }: SimAgent,
-  members: Members,
-  store: FingerprintTree,
-  documents: ReadonlyMap<string, Written>,
-): void {
-  node.control.takeOver(members, store, [REGION]);
-  control.isForming = false;
-  host.disk.beginWith(documents);
+  const peers = new Map(agents.map(({ id, host }) => [id, host.bind]));
+  for (const { node, host, control } of agents) {
+    node.control.takeOver(members, store, [REGION]);
+    control.isForming = false;
+    host.disk.beginWith(documents, peers);
+  }
 }
 
 function documentsOf(store: FingerprintTree, at: number): ReadonlyMap<string, Written> {

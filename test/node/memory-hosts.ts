@@ -28,6 +28,7 @@ import { VirtualClock } from "../virtual-clock.ts";
 
 export const YEAR_MS = 365 * 86_400_000;
 const UPKEEP_MS = 5_000;
+export const NOTHING_STORED = { policies: [], documents: [], peers: [] };
 export const SERVICE = "default/web" as ServiceKey;
 
 /** The clock of one host: monotonic time is shared, wall-clock time may be wrong. */
@@ -282,7 +283,8 @@ export async function mesh() {
   const hosts = new Map<string, Host>();
   const [a, b, c] = ["a", "b", "c"].map((name) => new Host(name, clock, hosts));
   if (a === undefined || b === undefined || c === undefined) throw new Error("no hosts");
-  for (const host of [a, b, c]) host.node.start(["a:1"]);
+  for (const host of [a, b, c])
+    host.node.boot(NOTHING_STORED, host === a ? [] : ["a:1"], 2_000, () => {});
   b.node.setInstances([instance("web", "b-80")], []);
   await clock.pass(8_000);
   return { clock, a, b, c };
