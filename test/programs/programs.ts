@@ -1,6 +1,6 @@
 /**
  * The programs that tests call and npm does not install, with their Debian packages. This is the only
- * list: `npm test` installs from it where it can, and tests ask it what they must leave out.
+ * list: `npm run programs` installs from it, and tests ask it what they must leave out.
  */
 import { accessSync, constants, readdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -21,7 +21,7 @@ const PACKAGES = {
 } as const;
 export type PackagedProgram = keyof typeof PACKAGES;
 export const PROGRAMS = Object.keys(PACKAGES) as readonly PackagedProgram[];
-/** Debian has no prometheus3; `npm run system` builds it. */
+/** Debian has no prometheus3; `npm run programs` builds it. */
 export type Program = PackagedProgram | "prometheus3";
 /** The folder of the programs that are built. */
 export const BUILT = fileURLToPath(new URL("../../node_modules/.cache/programs", import.meta.url));
