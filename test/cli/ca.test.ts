@@ -174,9 +174,9 @@ describe("ca", () => {
       expect(await refusal("v1.id", "--ca theirs --from ours")).toContain('"v" was revoked');
     });
 
-    it("renews an expired identity only while a revocation would still be listed", async () => {
+    it("renews an expired identity that was never revoked, also after later revocations", async () => {
       await ca("init lapsed --trust-domain example.org");
-      for (const name of ["stolen", "idle", "other"]) {
+      for (const name of ["stolen", "idle", "late", "other"]) {
         const ttl = name === "other" ? "9h" : "1h";
         await ca(`issue --ca lapsed --name ${name} --any-service --ttl ${ttl} -o ${name}.id`);
       }
@@ -184,7 +184,24 @@ describe("ca", () => {
       vi.setSystemTime(Date.now() + 2 * 3_600_000);
       expect((await ca("issue --ca lapsed --renew idle.id")).code).toBe(0);
       await ca("revoke --ca lapsed --name other");
-      expect(await refusal("stolen.id", "--ca lapsed")).toContain("no longer knows whether");
+      expect(await refusal("stolen.id", "--ca lapsed")).toContain('"stolen" was revoked');
+      expect((await ca("issue --ca lapsed --renew late.id")).code).toBe(0);
+    });
+
+    it("renews no expired identity whose revocation an earlier release may have dropped", async () => {
+      await ca("init older --trust-domain example.org");
+      for (const [name, ttl] of Object.entries({ o1: "1h", o2: "3h", o3: "3h", o4: "9h" }))
+        await ca(`issue --ca older --name ${name} --any-service --ttl ${ttl} -o ${name}.id`);
+      await ca("revoke --ca older --name o1");
+      vi.setSystemTime(Date.now() + 2 * 3_600_000);
+      await ca("revoke --ca older --name o2");
+      // Earlier releases write only the list.
+      rmSync(join(folder, "older", "revoked.jsonl"));
+      vi.setSystemTime(Date.now() + 2 * 3_600_000);
+      await ca("revoke --ca older --name o4");
+      expect(await refusal("o1.id", "--ca older")).toMatch(/no longer knows.*ca issue --name/);
+      expect(await refusal("o2.id", "--ca older")).toContain('"o2" was revoked');
+      expect((await ca("issue --ca older --renew o3.id")).code).toBe(0);
     });
 
     it("gives an earlier copy no right that was taken away, unless a flag does", async () => {

@@ -1,13 +1,18 @@
-/** The list of certificates that an authority has issued, which allows nodes to be revoked by name. */
+/**
+ * What an authority remembers: the certificates that it has issued, so that nodes can be revoked by name, and
+ * those that it has revoked, because its signed list forgets them once they have expired.
+ */
 import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
 import { decodeFileText } from "../../core/file-text.ts";
 import type { Rights } from "../../core/trust/certificate.ts";
+import type { RevocationList, RevokedCertificate } from "../../core/trust/revocations.ts";
 import type { NodeId } from "../../core/types.ts";
 import { message } from "./files.ts";
 
 const ISSUED_FILE = "issued.jsonl";
+const REVOKED_FILE = "revoked.jsonl";
 
 export interface IssuedCertificate {
   readonly serial: string;
@@ -20,15 +25,66 @@ export interface IssuedCertificate {
   readonly rights?: Rights;
 }
 
+/** One signing of the revocation list. */
+interface Signing {
+  readonly number: number;
+  readonly completeAfter: number;
+  /** The entries that no earlier line has. */
+  readonly entries: readonly RevokedCertificate[];
+}
+
+export interface RevocationHistory {
+  readonly entries: readonly RevokedCertificate[];
+  /** Unix milliseconds. A certificate that expires later, and is not among the entries, was never revoked. */
+  readonly completeAfter: number;
+}
+
+/** `list`: the authority's newest. Throws `data_dir_invalid`. */
+export function readRevocationHistory(
+  dir: string,
+  list: RevocationList | undefined,
+): RevocationHistory {
+  const signings = readLines<Signing>(join(dir, REVOKED_FILE));
+  const own = signings.findLast(({ number }) => number === list?.number);
+  return {
+    entries: [...signings.flatMap(({ entries }) => entries), ...(list?.entries ?? [])],
+    // An earlier release leaves no line. The number of its list is the time at which it left expired entries out.
+    completeAfter: own?.completeAfter ?? list?.number ?? 0,
+  };
+}
+
+/** Must precede the writing of the list `next`, so that no entry of `previous` is forgotten. */
+export function recordSigning(
+  dir: string,
+  previous: RevocationList | undefined,
+  next: Pick<RevocationList, "number" | "entries">,
+): void {
+  const known = new Set(readRevocationHistory(dir, undefined).entries.map(({ serial }) => serial));
+  const all = new Set([...(previous?.entries ?? []), ...next.entries]);
+  const signing: Signing = {
+    number: next.number,
+    completeAfter: readRevocationHistory(dir, previous).completeAfter,
+    entries: [...all].filter(({ serial }) => !known.has(serial)),
+  };
+  append(
+    join(dir, REVOKED_FILE),
+    signing,
+    "revoked certificates must be listed so that they are never renewed",
+  );
+}
+
 /** Every certificate that the authority has issued. Throws `data_dir_invalid`. */
 export function readIssued(dir: string): readonly IssuedCertificate[] {
-  const ledger = join(dir, ISSUED_FILE);
+  return readLines(join(dir, ISSUED_FILE));
+}
+
+function readLines<Line>(ledger: string): readonly Line[] {
   if (!existsSync(ledger)) return [];
   const lines = decodeFileText(readFileSync(ledger)).split("\n");
   return lines.flatMap((line, at) => {
     if (line === "") return [];
     try {
-      return [JSON.parse(line) as IssuedCertificate];
+      return [JSON.parse(line) as Line];
     } catch {
       throw new GrapevineError(
         "data_dir_invalid",
@@ -38,16 +94,21 @@ export function readIssued(dir: string): readonly IssuedCertificate[] {
   });
 }
 
-/** Issued certificates must be listed so that they can be revoked. */
 export function recordIssue(dir: string, entry: IssuedCertificate): void {
-  const ledger = join(dir, ISSUED_FILE);
+  append(
+    join(dir, ISSUED_FILE),
+    entry,
+    "issued certificates must be listed so that they can be revoked",
+  );
+}
+
+function append(ledger: string, entry: object, why: string): void {
   try {
     appendFileSync(ledger, `${JSON.stringify(entry)}\n`, { mode: 0o600, flush: true });
   } catch (cause) {
     throw new GrapevineError(
       "data_dir_invalid",
-      `cannot write ${ledger}: ${message(cause)}; issued certificates must be listed so that ` +
-        "they can be revoked",
+      `cannot write ${ledger}: ${message(cause)}; ${why}`,
       { cause },
     );
   }

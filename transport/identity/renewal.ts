@@ -12,7 +12,7 @@ import {
 import { verifyEnvelope } from "../../core/trust/envelope.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import { readAuthorityId } from "./authority.ts";
-import { type IssuedCertificate, readIssued } from "./ledger.ts";
+import { type IssuedCertificate, readIssued, readRevocationHistory } from "./ledger.ts";
 import { readAuthorityRevocations } from "./revoke.ts";
 import { KeyVerifier } from "./signing.ts";
 
@@ -56,18 +56,17 @@ function findRevocation(
   later: readonly IssuedCertificate[],
   dir: string,
 ): string | undefined {
-  const list = readAuthorityRevocations(dir);
-  if (list === undefined) return undefined;
+  const { entries, completeAfter } = readRevocationHistory(dir, readAuthorityRevocations(dir));
   const serials = new Set([serial, ...later.map((issued) => issued.serial)]);
-  const entry = list.entries.find((revoked) => serials.has(revoked.serial));
+  const entry = entries.find((revoked) => serials.has(revoked.serial));
   if (entry !== undefined) {
     return `"${name}" was revoked at ${formatUtc(entry.revokedAt)}; ${ISSUE_ANEW}`;
   }
-  // The number of a list is the time of its signing, when expired certificates were left out.
-  if (list.number < notAfter) return undefined;
+  if (completeAfter < notAfter) return undefined;
   return (
-    `it expired at ${formatUtc(notAfter)}, before the last revocation, so the authority no longer ` +
-    `knows whether it was revoked; ${ISSUE_ANEW}`
+    `it expired at ${formatUtc(notAfter)}, and an earlier release then left expired certificates out of ` +
+    `the revocation list, so the authority no longer knows whether it was revoked; ${ISSUE_ANEW}, and ` +
+    'the rights that "grapevine ca inspect" shows for this one'
   );
 }
 

@@ -23,7 +23,7 @@ import {
   toBase64,
   writeSecretFile,
 } from "./files.ts";
-import { type IssuedCertificate, readIssued } from "./ledger.ts";
+import { type IssuedCertificate, readIssued, recordSigning } from "./ledger.ts";
 
 const LIST_FILE = "revocations.json";
 const REMEDY = 'create one with "grapevine ca revoke"';
@@ -74,6 +74,7 @@ export function revokeCertificates({ dir, passphrase, target }: RevokeRequest): 
   const number = Math.max(now, (previous?.number ?? 0) + 1);
   const list = signRevocations({ trustDomain, number, entries }, signer);
   const document = { grapevine: "revocations", version: FILE_VERSION, list: toBase64(list) };
+  recordSigning(dir, previous, { number, entries });
   try {
     writeSecretFile(path, `${JSON.stringify(document, null, 2)}\n`);
   } catch (cause) {
