@@ -17,8 +17,6 @@ import { ConcurrencyLimit, type LimitState } from "./concurrency-limit.ts";
 
 /** Requests that can wait get this part of the limit. */
 const SHEDDABLE_SHARE = 0.7;
-/** Requests canceled sooner than this say nothing about the latency. */
-const TELLING_WAIT_MS = 250;
 /** Instances that are no longer registered are forgotten once there are so many. */
 const INSTANCES_MAX = 2_000;
 
@@ -92,9 +90,9 @@ export class Admission implements InboundPolicy {
   onEnd(attempt: ServedAttempt, now: Millis): void {
     const { service, instance, kind, startedAt, status, error } = attempt;
     if (kind !== "http" || status !== 0) return;
-    const waitedMs = now - startedAt;
-    const isTelling = error?.short === "canceled" && waitedMs >= TELLING_WAIT_MS;
-    this.#find(service, instance)?.limit.end(isTelling ? waitedMs : undefined, isTelling, now);
+    const isGivenUp = error?.short === "canceled";
+    const waitedMs = isGivenUp ? now - startedAt : undefined;
+    this.#find(service, instance)?.limit.end(waitedMs, isGivenUp, now);
   }
 
   snapshot(): readonly AdmissionSnapshot[] {

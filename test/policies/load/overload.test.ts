@@ -61,6 +61,16 @@ describe("half as many requests again as a service can take", () => {
     service.run(seconds);
     expect(service.failedShare(seconds / 5, seconds)).toBeLessThan(1 / 3 + 0.03);
   });
+
+  it("cost no more than under a fixed limit if clients wait only 20 ms", () => {
+    const shape = { instances: 3, workers: 1, serviceMs: 2, timeoutMs: 20, queueMax: UNLIMITED };
+    const [automatic, fixed] = [{}, { mode: "off", concurrentMax: 4 } as const].map((admission) => {
+      const service = model({ ...shape, rate: () => 2_250, method: "POST" }, admission);
+      service.run(2);
+      return service.failedShare(1, 2);
+    });
+    expect(automatic).toBeLessThan((fixed as number) + 0.05);
+  });
 });
 
 describe("a burst that the queue of the instances absorbs in time", () => {
