@@ -8,6 +8,7 @@ import { isRecord } from "../core/trust/fields.ts";
 import { fieldsAt, valueAt } from "./documents/fields.ts";
 import { METHODS } from "./documents/filters.ts";
 import { isEnforceable } from "./documents/kinds.ts";
+import { RARE_METHODS } from "./review/access.ts";
 import { isRoute, Route } from "./routes/route.ts";
 import { isService } from "./services/declarations.ts";
 
@@ -66,7 +67,7 @@ function ofKind(
 /** The methods of actors are lower case, too, and every release denies those as written. */
 function isLowerCase(method: string): boolean {
   const upper = method.toUpperCase();
-  return upper !== method && METHODS.includes(upper);
+  return upper !== method && [...METHODS, ...RARE_METHODS].includes(upper);
 }
 
 function ofParents(documents: readonly PolicyDocument[]): readonly PolicyDocument[] {

@@ -5,7 +5,7 @@ import { METHODS } from "../documents/filters.ts";
 import { error, type Finding, warning } from "./finding.ts";
 
 /** Registered methods that routes cannot match, such as those of WebDAV. */
-const RARE_METHODS = [
+export const RARE_METHODS = [
   ...["PROPFIND", "PROPPATCH", "MKCOL", "COPY", "MOVE", "LOCK", "UNLOCK", "REPORT", "SEARCH"],
   ...["QUERY", "PURGE", "LINK", "UNLINK", "MERGE", "ACL", "MKCALENDAR"],
 ];
