@@ -3,8 +3,8 @@ import { defineConfig } from "vitest/config";
 // Unit tests run in parallel on both cores. Integration tests start whole agents: those that wait for
 // conditions run four files at a time, and those that measure how agents react in time run last, one
 // file after the other. Simulator tests run long simulations or compare the simulator with reality, and
-// system tests install packages, some on a host that they boot; `npm test` leaves both out, and .ci/run
-// does not.
+// system tests install packages, some on a host that they boot, and compatibility tests run earlier
+// releases; `npm test` leaves these three out, and .ci/run does not.
 const PACKAGED = ["test/integration/packaged-command.ts"];
 const SIMULATOR = [
   "test/bench/gossip/{calibration,tier}.test.ts",
@@ -37,7 +37,7 @@ export default defineConfig({
         test: {
           name: "unit-isolated",
           include: ["test/**/*.test.ts"],
-          exclude: [QUICK, "test/integration/**", "test/system/**", ...SIMULATOR],
+          exclude: [QUICK, "test/{compatibility,integration,system}/**", ...SIMULATOR],
           pool: "threads",
           maxWorkers: 2,
           // Never reached on a quiet machine; a busy one must not fail what is only slow.
@@ -51,6 +51,8 @@ export default defineConfig({
           include: ["test/integration/**/*.test.ts"],
           exclude: [TIMED, REAL],
           globalSetup: PACKAGED,
+          // The default depends on the number of processors. data-planes.test.ts has every combination.
+          env: { GRAPEVINE_DATA_THREADS: process.env["GRAPEVINE_DATA_THREADS"] ?? "0" },
           pool: "forks",
           // They wait more than they work.
           maxWorkers: 4,
@@ -100,6 +102,18 @@ export default defineConfig({
           pool: "forks",
           testTimeout: 120_000,
           sequence: { groupOrder: 5 },
+        },
+      },
+      {
+        test: {
+          name: "compatibility",
+          include: ["test/compatibility/**/*.test.ts"],
+          globalSetup: [...PACKAGED, "test/compatibility/build/main.ts"],
+          pool: "forks",
+          maxWorkers: 2,
+          testTimeout: 180_000,
+          hookTimeout: 180_000,
+          sequence: { groupOrder: 6 },
         },
       },
     ],

@@ -10,6 +10,9 @@ root=build/$name
 rm -rf "$root"
 mkdir -p "$root/app"
 cp -R build/npm/. "$root/app"
+for manual in README.md CHANGELOG.md SECURITY.md LICENSE docs telemetry packaging; do
+  mv "$root/app/$manual" "$root"
+done
 for native in "$root"/app/native/*; do
   [ "${native##*/}" = "$target" ] || rm -r "$native"
 done

@@ -21,7 +21,10 @@ install -Dm 644 $here/grapevine.sysusers "$root/usr/lib/sysusers.d/grapevine.con
 install -Dm 644 -t "$root/lib/systemd/system" $here/grapevine.service $here/grapevine.socket
 
 documents=$root/usr/share/doc/grapevine
-install -Dm 644 -t "$documents" README.md
+mkdir -p "$documents"
+for manual in README.md CHANGELOG.md SECURITY.md LICENSE docs telemetry packaging; do
+  mv "$root/usr/lib/grapevine/$manual" "$documents"
+done
 cat LICENSE "$root/usr/lib/grapevine/app/THIRD-PARTY-LICENSES.md" >"$documents/copyright"
 
 mkdir "$root/DEBIAN"

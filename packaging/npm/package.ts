@@ -3,9 +3,10 @@
  * TypeScript sources, which Node does not run from node_modules.
  */
 import { execFileSync } from "node:child_process";
-import { chmodSync, cpSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
+import { stageManual } from "../manual.ts";
 import { configurationSchema } from "../reference/json-schema.ts";
 import { isThisMachine, TARGETS, type Target } from "../runtime.ts";
 import { bundleCode, bundleDeclarations, bundleKoffi, bundleSodium } from "./bundle.ts";
@@ -25,8 +26,8 @@ export async function stageNpmPackage(folder: string): Promise<void> {
     ...PAGE_MODULES.map((path) => resolve(path)),
   ];
   await bundleDeclarations(MODULES, folder);
+  stageManual(folder);
   writeFileSync(join(folder, "THIRD-PARTY-LICENSES.md"), notices(modules));
-  for (const file of ["README.md", "CHANGELOG.md", "LICENSE"]) cpSync(file, join(folder, file));
   writeJson(join(folder, "agent.schema.json"), configurationSchema());
 }
 

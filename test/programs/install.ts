@@ -1,7 +1,7 @@
 /**
- * Installs the programs that tests need and that are missing, where apt-get and the rights for it
- * exist. It never fails: tests leave out what they cannot run, and say so. With --build, it also builds
- * the one that Debian lacks.
+ * `npm run programs` installs the programs that tests need and that are missing, where apt-get and the
+ * rights for it exist, and builds the one that Debian lacks. It never fails: tests leave out what they
+ * cannot run, and say so.
  */
 import { spawnSync } from "node:child_process";
 import { buildPrometheus } from "./build-prometheus.ts";
@@ -29,4 +29,4 @@ if (packages.length > 0) {
     for (const name of packages) aptGet(...install, name);
   }
 }
-if (process.argv.includes("--build") && findProgram("prometheus3") === undefined) buildPrometheus();
+if (findProgram("prometheus3") === undefined) buildPrometheus();

@@ -16,6 +16,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
 import { Fleet } from "../integration/fleet.ts";
+import { brokenLinks } from "../packaging/links.ts";
 import { DebianHost, obstacle } from "./debian-host.ts";
 import type { LoadReport } from "./load.ts";
 
@@ -86,6 +87,14 @@ describe.skipIf(why !== undefined)("the Debian package", () => {
     expect(await host.run("grapevine", "version")).toContain(manifest.version);
     expect(await host.run("systemctl", "is-enabled", "grapevine")).toBe("enabled");
     expect(await host.run("systemctl", "list-units", "--no-legend", "grapevine*")).toBe("");
+  });
+
+  it("has the manual and the alert rules, like the archive, and their links work", () => {
+    const archive = `build/grapevine-${manifest.version}-linux-${process.arch}`;
+    for (const folder of [archive, `build/debian-${ARCHITECTURE}/usr/share/doc/grapevine`]) {
+      expect(existsSync(join(folder, "telemetry/alerts.yaml"))).toBe(true);
+      expect(brokenLinks(folder)).toEqual([]);
+    }
   });
 
   it("starts as its own user once it has an identity, and notifies systemd when ready", async () => {

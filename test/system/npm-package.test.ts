@@ -12,12 +12,13 @@ import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { privateBytes } from "../../bench/harness/processes.ts";
 import manifest from "../../package.json" with { type: "json" };
-import { Fleet } from "../integration/fleet.ts";
+import { Fleet, get } from "../integration/fleet.ts";
+import { brokenLinks } from "../packaging/links.ts";
 
 const CHECKOUT = fileURLToPath(new URL("../..", import.meta.url));
 const TARBALL = join(CHECKOUT, `build/grapevine-${manifest.version}.tgz`);
-/** More than half of it are native binaries, for epoll and encryption. */
-const TARBALL_BYTES_MAX = 3_300_000;
+/** More than half of it are native binaries, for epoll and encryption; a tenth is the manual. */
+const TARBALL_BYTES_MAX = 3_700_000;
 const PRIVATE_BYTES_MAX = 45 * 1_024 * 1_024;
 
 /** Valid in every dialect, once `createNode` and `defineActor` are there. */
@@ -73,6 +74,12 @@ describe("the npm package", () => {
     expect(statSync(TARBALL).size).toBeLessThan(TARBALL_BYTES_MAX);
     const installed = readdirSync(join(project, "node_modules"));
     expect(installed.filter((name) => !name.startsWith("."))).toEqual(["grapevine"]);
+  });
+
+  it("contains the manual and the alert rules, and their links work", () => {
+    const folder = join(project, "node_modules/grapevine");
+    expect(readdirSync(join(folder, "telemetry"))).toContain("alerts.yaml");
+    expect(brokenLinks(folder)).toEqual([]);
   });
 
   it("contains the command and the simulator", async () => {
@@ -190,6 +197,60 @@ describe("an agent of the npm package", () => {
     const output = await run("unshare", [...FOREIGN_USER, process.execPath, "foreign.mjs"]);
     expect(output).toBe("54321 grapevine agent ready\n");
   });
+});
+
+describe("an installation from a git URL", () => {
+  let folder: string;
+  let url: string;
+
+  // A repository of its own has the changes that are not committed yet.
+  beforeAll(async () => {
+    folder = mkdtempSync(join(tmpdir(), "grapevine-git-"));
+    const repository = join(folder, "repository");
+    await run("git", ["init", "--quiet", repository]);
+    const author = ["-c", "user.name=test", "-c", "user.email=test@localhost"];
+    const git = [`--git-dir=${repository}/.git`, `--work-tree=${CHECKOUT}`, ...author];
+    await run("git", [...git, "add", "--all"], CHECKOUT);
+    await run(
+      "git",
+      [...git, "commit", "--quiet", "--no-verify", "--no-gpg-sign", "-m", "All"],
+      CHECKOUT,
+    );
+    url = `git+file://${repository}`;
+  });
+  afterAll(() => rmSync(folder, { recursive: true, force: true }));
+
+  /** The layout differs between npm's local and global installations. */
+  it.concurrent.each([
+    ["into a project", [], "", "node_modules/.bin"],
+    ["with --global", ["--global"], "lib", "bin"],
+  ])(
+    "%s gives what the tarball gives",
+    async (_, flags, below, bin) => {
+      const prefix = mkdtempSync(join(folder, "prefix-"));
+      await run("npm", ["install", "--prefer-offline", "--prefix", prefix, ...flags, url], prefix);
+      const home = join(prefix, below);
+      const installed = readdirSync(join(home, "node_modules"));
+      expect(installed.filter((name) => !name.startsWith("."))).toEqual(["grapevine"]);
+      // Chunks have a hash in their names.
+      const filesOf = (root: string) =>
+        readdirSync(join(root, "node_modules/grapevine")).filter(
+          (name) => !/-.{8}\.js$/.test(name),
+        );
+      expect(filesOf(home).sort()).toEqual([...filesOf(project), "cli"].sort());
+
+      await writeFile(join(home, "program.mjs"), IMPORTED);
+      expect(await run(process.execPath, ["program.mjs"], home)).toBe("total 2\n");
+      const command = join(prefix, bin, "grapevine");
+      expect(await run(command, ["version"])).toMatch(/^grapevine \d/);
+      await using fleet = new Fleet(command);
+      const agent = await fleet.agent("a", { args: ["--data-threads", "1"] });
+      const port = await fleet.server((_request, response) => response.end("hello"));
+      await fleet.command(agent, ["register", "web", "--port", String(port)]);
+      expect((await get(agent, "http://web.mesh/")).text).toBe("hello");
+    },
+    600_000,
+  );
 });
 
 describe("npm pack in the checkout", () => {
