@@ -5,13 +5,21 @@ import type { AddressInfo } from "node:net";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { parse } from "yaml";
 import { findProgram } from "../programs/programs.ts";
 
 const ALERTS = fileURLToPath(new URL("../../telemetry/alerts.yaml", import.meta.url));
 
 interface AlertRow {
   readonly state: string;
-  readonly labels: { readonly alertname: string };
+  readonly labels: { readonly alertname: string; readonly [name: string]: string };
+}
+
+export function shippedAlerts(): string[] {
+  const { groups } = parse(readFileSync(ALERTS, "utf8")) as {
+    groups: { rules: { alert?: string }[] }[];
+  };
+  return groups.flatMap(({ rules }) => rules.flatMap(({ alert }) => alert ?? []));
 }
 
 export class Prometheus {
@@ -53,18 +61,30 @@ export class Prometheus {
     return `${this.#base}/api/v1/otlp/v1/metrics`;
   }
 
-  /** Of all metrics that it has stored. */
+  /** Of all metrics that it has stored; none while it starts. */
   async names(): Promise<string[]> {
-    const response = await fetch(`${this.#base}/api/v1/label/__name__/values`);
-    return ((await response.json()) as { data: string[] }).data;
+    const response = await fetch(`${this.#base}/api/v1/label/__name__/values`).catch(
+      () => undefined,
+    );
+    return response?.ok === true ? ((await response.json()) as { data: string[] }).data : [];
   }
 
-  /** The names of the alerts that fire; none while it starts. */
-  async alerts(): Promise<string[]> {
+  /** How many series a query gives. */
+  async count(query: string): Promise<number> {
+    const response = await fetch(`${this.#base}/api/v1/query?${new URLSearchParams({ query })}`);
+    return ((await response.json()) as { data: { result: unknown[] } }).data.result.length;
+  }
+
+  /** The names of the alerts that fire with these labels; none while it starts. */
+  async alerts(wanted: Readonly<Record<string, string>> = {}): Promise<string[]> {
     const response = await fetch(`${this.#base}/api/v1/alerts`).catch(() => undefined);
     if (response?.ok !== true) return [];
     const { data } = (await response.json()) as { data: { alerts: AlertRow[] } };
-    const firing = data.alerts.filter(({ state }) => state === "firing");
+    const firing = data.alerts.filter(
+      ({ state, labels }) =>
+        state === "firing" &&
+        Object.entries(wanted).every(([name, value]) => labels[name] === value),
+    );
     return firing.map(({ labels }) => labels.alertname);
   }
 

@@ -1,36 +1,214 @@
 /** Agents that send their metrics by OTLP to a real Prometheus, which evaluates the shipped alerts. */
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { eventually, Fleet, get } from "../integration/fleet.ts";
-import { Prometheus } from "../integration/prometheus.ts";
+import { type AgentProcess, eventually, Fleet, freePort, get } from "../integration/fleet.ts";
+import { Prometheus, shippedAlerts } from "../integration/prometheus.ts";
 import { isMissing } from "../programs/programs.ts";
 
 const WITHIN_MS = 40_000;
+const PASSPHRASE = { GRAPEVINE_CA_PASSPHRASE: "only for this test" };
+
+interface Behaviour {
+  readonly status?: number;
+  readonly delayMs?: number;
+  /** It resets the connection of every second request. */
+  readonly isFlaky?: boolean;
+}
+
+/** A healthy mesh of the agents a and b, and the means to cause trouble in it. */
+class Scene implements AsyncDisposable {
+  readonly fleet = new Fleet();
+  readonly #loops: Promise<void>[] = [];
+  #isOver = false;
+  env: Record<string, string> = {};
+  a!: AgentProcess;
+  b!: AgentProcess;
+
+  /** Registers an instance with agent a for each behaviour, and calls the service until the end. */
+  async serve(name: string, ...instances: Behaviour[]): Promise<void> {
+    for (const [id, { status = 200, delayMs = 0, isFlaky = false }] of instances.entries()) {
+      let requests = 0;
+      const port = await this.fleet.server(({ socket }, response) => {
+        requests += 1;
+        if (isFlaky && requests % 2 === 0) socket.resetAndDestroy();
+        else setTimeout(() => response.writeHead(status).end(), delayMs);
+      });
+      await this.register(this.a, `${name}/i${id}`, port);
+    }
+    this.repeat(async () => {
+      await Promise.all([1, 2, 3, 4].map(() => get(this.a, `http://${name}.mesh/`)));
+      await delay(200);
+    });
+  }
+
+  async register(agent: AgentProcess, path: string, port: number, more = {}): Promise<void> {
+    const body = { ports: [{ port, servicePort: 80 }], ...more };
+    expect(
+      await this.fleet.api(agent, "PUT", `/v1/services/default/${path}`, body),
+    ).not.toHaveProperty("code");
+  }
+
+  async serveUnder(
+    kind: string,
+    name: string,
+    spec: object,
+    instances: Behaviour[] = [{}],
+  ): Promise<void> {
+    const object = {
+      apiVersion: "grapevine.dev/v1",
+      kind,
+      metadata: { name },
+      spec: { targetRefs: [{ name }], ...spec },
+    };
+    expect(
+      await this.fleet.api(this.a, "PUT", "/v1/policies", { objects: [object] }),
+    ).not.toHaveProperty("code");
+    await this.serve(name, ...instances);
+  }
+
+  /** An agent that joins nobody. */
+  alone(name: string, ...args: string[]): Promise<AgentProcess> {
+    return this.fleet.agent(name, { env: this.env, args });
+  }
+
+  repeat(step: () => Promise<void>): void {
+    const loop = async () => {
+      while (!this.#isOver) await step();
+    };
+    this.#loops.push(loop());
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isOver = true;
+    await Promise.allSettled(this.#loops);
+    await this.fleet[Symbol.asyncDispose]();
+  }
+}
+
+interface Case {
+  readonly cause: (scene: Scene) => Promise<unknown>;
+  /** Those that the alert must have. */
+  readonly labels?: Readonly<Record<string, string>>;
+  /** The cause would end the other conditions. */
+  readonly isLast?: boolean;
+}
+
+const killB: Case = { cause: async ({ b }) => b.child.kill("SIGKILL"), isLast: true };
+
+const CASES: Readonly<Record<string, Case>> = {
+  GrapevineServiceFailing: {
+    cause: (scene) => scene.serve("broken", { status: 500 }),
+    labels: { service: "default/broken" },
+  },
+  GrapevineServiceWithoutInstance: {
+    cause: async (scene) =>
+      scene.register(scene.a, "absent/only", await freePort(), { check: { type: "tcp" } }),
+    labels: { service: "default/absent" },
+  },
+  GrapevineViewsDiffer: { cause: (scene) => scene.alone("apart") },
+  GrapevineInstanceFailing: { cause: (scene) => scene.serve("uneven", {}, {}, { status: 500 }) },
+  GrapevineInstanceSlow: { cause: (scene) => scene.serve("slow", {}, { delayMs: 400 }) },
+  GrapevineNodeDead: killB,
+  GrapevineAgentDown: { ...killB, labels: { instance: "b" } },
+  GrapevineBreakerOpen: {
+    cause: (scene) => scene.serve("avoided", {}, {}, { status: 500 }),
+    labels: { service: "default/avoided" },
+  },
+  GrapevineRetriesExhausted: {
+    cause: (scene) =>
+      scene.serveUnder(
+        "ServicePolicy",
+        "retried",
+        { retryBudget: { percent: 1, minPerSecond: 1 } },
+        [{ isFlaky: true }, { isFlaky: true }],
+      ),
+    labels: { service: "default/retried" },
+  },
+  GrapevineCallerRefused: {
+    cause: (scene) =>
+      scene.serveUnder("AccessPolicy", "closed", { allow: [{ from: ["shop/other"] }] }),
+  },
+  GrapevineLimitReached: {
+    cause: (scene) =>
+      scene.serveUnder("RateLimit", "limited", { limit: { requests: 1, interval: "1h" } }),
+  },
+  GrapevineInstanceConflict: {
+    async cause(scene) {
+      const port = await scene.fleet.server((_, response) => response.end());
+      // An agent refuses an id that it knows from another, so both register before they meet.
+      const twin = await scene.alone("twin");
+      for (const agent of [scene.a, twin]) await scene.register(agent, "twice/same", port);
+      await scene.fleet.command(twin, ["join", scene.a.bind]);
+    },
+  },
+  GrapevineCertificateExpires: {
+    async cause(scene) {
+      const [ca, file] = [join(scene.fleet.directory, "ca"), join(scene.fleet.directory, "old.id")];
+      const run = (...args: string[]) =>
+        scene.fleet.command(undefined, ["ca", ...args], PASSPHRASE);
+      await run("init", ca, "--trust-domain", "example.org");
+      await run("issue", "--ca", ca, "--name", "old", "--any-service", "--ttl", "6d", "-o", file);
+      await scene.alone("old", "--identity", file);
+    },
+    labels: { instance: "old" },
+  },
+  GrapevineEventLoopSlow: {
+    async cause(scene) {
+      const { child } = await scene.alone("starved");
+      scene.repeat(async () => {
+        child.kill("SIGSTOP");
+        await delay(300);
+        child.kill("SIGCONT");
+        await delay(150);
+      });
+    },
+    labels: { instance: "starved" },
+  },
+};
+
+/** Causes the conditions, which last, and waits until each alert has been seen. */
+async function provoke(scene: Scene, prometheus: Prometheus, isLast: boolean): Promise<void> {
+  const cases = Object.entries(CASES).filter(([, each]) => (each.isLast ?? false) === isLast);
+  const silent = new Map(cases);
+  const early = await prometheus.alerts();
+  expect(early.filter((name) => isLast && silent.has(name))).toEqual([]);
+  for (const [, { cause }] of cases) await cause(scene);
+  const ask = async () => {
+    await delay(500);
+    for (const [name, { labels }] of silent) {
+      if ((await prometheus.alerts(labels)).includes(name)) silent.delete(name);
+    }
+    return [...silent.keys()];
+  };
+  await eventually("every alert fires", WITHIN_MS, ask, ({ length }) => length === 0);
+}
+
+it("has a case for every shipped alert", () => {
+  expect(Object.keys(CASES).sort()).toEqual(shippedAlerts().sort());
+});
 
 it.skipIf(isMissing("prometheus3")).each(["http/json", "http/protobuf"])(
-  "metrics sent as %s keep their names, and fire the alerts",
+  "metrics sent as %s keep their names, and fire every alert",
   async (protocol) => {
-    await using fleet = new Fleet();
+    await using scene = new Scene();
     using stack = new DisposableStack();
-    const prometheus = await Prometheus.start(fleet.directory, "otlp");
+    const prometheus = await Prometheus.start(scene.fleet.directory, "otlp");
     stack.defer(() => prometheus.stop());
     const env = {
       OTEL_EXPORTER_OTLP_METRICS_ENDPOINT: prometheus.otlpUrl,
       OTEL_EXPORTER_OTLP_PROTOCOL: protocol,
       OTEL_METRIC_EXPORT_INTERVAL: "500",
     };
-    const a = await fleet.agent("a", { env });
-    const b = await fleet.agent("b", { env, join: a.bind });
-    const port = await fleet.server((_, response) => response.writeHead(500).end());
-    await fleet.command(a, ["register", "web", "--port", `${port}`]);
-    const fires = (...names: readonly string[]) =>
-      eventually(
-        `${names.join(" and ")} fire`,
-        WITHIN_MS,
-        () => get(a, "http://web.mesh/").then(() => prometheus.alerts()),
-        (firing) => names.every((name) => firing.includes(name)),
-      );
-    const { value: early } = await fires("GrapevineServiceFailing");
-    expect(early).not.toContain("GrapevineNodeDead");
+    const a = await scene.fleet.agent("a", { env });
+    Object.assign(scene, { env, a, b: await scene.fleet.agent("b", { env, join: a.bind }) });
+    await scene.serve("web", {}, {});
+    await eventually(
+      "a request is served",
+      WITHIN_MS,
+      () => get(a, "http://web.mesh/"),
+      ({ status }) => status === 200,
+    );
 
     const scraped = await (await fetch(`http://${a.admin}/metrics`)).text();
     const names = [...new Set(scraped.match(/^\w+/gm))];
@@ -41,9 +219,24 @@ it.skipIf(isMissing("prometheus3")).each(["http/json", "http/protobuf"])(
       () => prometheus.names().then((stored) => names.filter((name) => !stored.includes(name))),
       (missing) => missing.length === 0,
     );
+    await eventually(
+      "the instances of an agent keep their own series",
+      WITHIN_MS,
+      () =>
+        prometheus.count('grapevine_admission_refused_total{instance="a",exported_instance=~"i."}'),
+      (series) => series === 2,
+    );
+    // An alert needs two evaluations to fire.
+    await delay(2_500);
+    await eventually(
+      "no alert fires",
+      WITHIN_MS,
+      () => prometheus.alerts(),
+      ({ length }) => length === 0,
+    );
 
-    b.child.kill("SIGKILL");
-    await fires("GrapevineNodeDead", "GrapevineAgentDown");
+    await provoke(scene, prometheus, false);
+    await provoke(scene, prometheus, true);
     expect(a.log()).not.toContain("rejected");
   },
 );
