@@ -145,7 +145,9 @@ function diagnose(service: JudgedService, facts: Facts): Pick<Finding, "reason" 
     };
   }
   const [first] = instances;
-  if (first === undefined || UNROUTED.has(commonFailure(service, facts))) {
+  const failure = commonFailure(service, facts);
+  // A service that has instances is unknown to callers that ask for a port that it does not offer.
+  if (first === undefined || UNROUTED.has(failure) || failure === "unknown_service") {
     return {
       reason: `These requests of ${callers} reach no instance.`,
       remedy: "Correct the caller or the route; for the reason: grapevine explain --last 20",

@@ -43,6 +43,13 @@ describe("the verdict", () => {
     },
   );
 
+  it("does not send the operator to a service's log for a port that it does not offer", () => {
+    const { findings } = answersTo({ status: 404, error: "unknown_service" }).verdict;
+    expect(findings.map(({ remedy }) => remedy)).toEqual([
+      expect.stringMatching(/^Correct the caller/),
+    ]);
+  });
+
   it("mentions that a service itself rejects every request", () => {
     expect(answersTo({ status: 403 }).verdict.summary).toContain(
       "Services reject 100% of their clients' requests, mostly with 403.",
