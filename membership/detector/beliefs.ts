@@ -120,10 +120,14 @@ export class Beliefs {
     if (this.#private.delete(slot)) this.#withdraw(slot, "heard from again", now, out);
   }
 
-  /** Members that are still silent may really be gone; new probes will tell. */
+  /**
+   * Members that are still silent may really be gone; new probes will tell. A verdict that another
+   * member shares stands until that doubt is settled.
+   */
   clearAllPrivate(now: Millis, out: MembershipOutput): void {
-    const slots = [...this.#private];
-    this.#private.clear();
+    const { hearsay } = this.#parts;
+    const slots = [...this.#private].filter((slot) => hearsay.accusation(slot) === undefined);
+    for (const slot of slots) this.#private.delete(slot);
     for (const slot of slots) this.#withdraw(slot, "this node is no longer isolated", now, out);
   }
 

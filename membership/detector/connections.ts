@@ -75,6 +75,8 @@ export class Connections {
   /** The overlay version for which #wanted was computed; undefined in a full mesh. */
   #overlayVersion: number | undefined;
   #maintainAt: Millis;
+  /** With enough connections, one candidate is dialled at a time, and not before then. */
+  #candidateAt: Millis;
   #deadRetryAt: Millis;
   #deadRetries = 0;
 
@@ -82,6 +84,7 @@ export class Connections {
     this.#parts = parts;
     this.#seeds = new Seeds(parts.config.seedRetryIntervalMsMax);
     this.#maintainAt = now;
+    this.#candidateAt = now;
     this.#deadRetryAt = now;
   }
 
@@ -285,10 +288,15 @@ export class Connections {
     }
   }
 
+  /**
+   * Nodes that restart together may find each other first. They have enough connections for the
+   * members that they know, but must still look for those that they remember.
+   */
   #dialCandidates(now: Millis, out: MembershipOutput): void {
     const { config, ownBind, peers, members } = this.#parts;
     for (const [id, address] of this.#candidates) {
-      if (this.#dials.size >= config.dialsMax || this.#hasEnough()) return;
+      const isHurried = peers.size < ENOUGH;
+      if (this.#dials.size >= config.dialsMax || (!isHurried && now < this.#candidateAt)) return;
       const slot = members.slotOf(id);
       if (peers.get(id) !== undefined || (slot !== undefined && members.isPresent(slot))) {
         if (slot !== undefined) this.#candidates.delete(id);
@@ -296,6 +304,7 @@ export class Connections {
       }
       const attempt = this.#attemptAt(id, now);
       if (attempt.nextAt > now || address === ownBind || this.#dials.has(address)) continue;
+      this.#candidateAt = (now + MAINTAIN_MS) as Millis;
       this.#dials.set(address, { expect: id, startedAt: now });
       out.dial(address, id);
     }

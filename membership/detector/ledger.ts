@@ -212,6 +212,8 @@ export class Ledger {
     }
     if (this.#hearsay.isHeard(subject, now)) return "news";
     const before = members.rank(slot);
+    // A report of its death is no reason to send requests to it again.
+    if (before === DEAD && this.beliefs.isPrivate(slot)) return "news";
     members.showAs(slot, SUSPECT, now);
     const why = `dead, reported by ${accuser}`;
     this.#events.report({ slot, before, why }, now, out);
