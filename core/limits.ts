@@ -103,3 +103,9 @@ export const DATA_THREADS_MAX = 16;
 
 /** After this time, an agent that has reached no other member serves what it knows. */
 export const FIRST_SYNC_MS_MAX = 2_000;
+
+/**
+ * Requests wait for a breaker's probe until it is this old. It is a part of the second between the
+ * probes of an outage, so that most requests to a silent service still fail at once.
+ */
+export const PROBE_WAIT_MS_MAX = 250;

@@ -24,6 +24,7 @@ const BREAKER: Breaker = {
   returnedAt: Number.NEGATIVE_INFINITY,
   state: () => "closed",
   admits: () => true,
+  probingSince: Number.NEGATIVE_INFINITY,
   isLastResort: () => true,
   isWorth: () => true,
   isResting: () => false,

@@ -2,10 +2,16 @@
  * The attempts of one request: what was tried, and what to try next. Each choice uses the newest
  * view, and is added to the request's decision record.
  */
+
 import { GrapevineError, type RequestErrorCode } from "../errors.ts";
 import { isSafe } from "../http/idempotence.ts";
 import type { RequestHead } from "../http/message.ts";
-import { ATTEMPTS_MAX, CANDIDATES_RECORDED_MAX, RECORDED_TEXT_CHARS_MAX } from "../limits.ts";
+import {
+  ATTEMPTS_MAX,
+  CANDIDATES_RECORDED_MAX,
+  PROBE_WAIT_MS_MAX,
+  RECORDED_TEXT_CHARS_MAX,
+} from "../limits.ts";
 import type { AttemptRecord, CandidateRecord, DecisionRecord, Draft } from "../record.ts";
 import type { Clock, Random } from "../seams.ts";
 import type { Millis } from "../types.ts";
@@ -37,6 +43,7 @@ export type NextAttempt =
 
 const BACKOFF_MS_MAX = 60_000;
 
+const PROBE_PAUSE_MS_MIN = 2;
 /** Errors that rule out the instance's agent, and therefore all instances on it. */
 const PEER_ERRORS: ReadonlySet<string> = new Set<RequestErrorCode>([
   "unreachable",
@@ -148,6 +155,22 @@ export class Attempts {
     this.record.preference = search.preference;
     this.#noteCandidates(search.notes);
     return choice ?? noCandidate(state.view, question, search.tally);
+  }
+
+  /**
+   * After a search that found only open breakers: the pause before the next search, if a probe is
+   * about to show whether the service has recovered. Pauses grow with the probe's age, so a
+   * waiting request searches a few times at most.
+   */
+  awaitProbe(now: Millis): number | undefined {
+    let since = Number.NEGATIVE_INFINITY;
+    for (const { breaker } of this.#state?.targets ?? NONE) {
+      since = Math.max(since, breaker.probingSince);
+    }
+    const ageMs = now - since;
+    if (ageMs >= PROBE_WAIT_MS_MAX) return undefined;
+    this.record.candidates = NONE;
+    return Math.min(Math.max(PROBE_PAUSE_MS_MIN, ageMs / 2), PROBE_WAIT_MS_MAX - ageMs);
   }
 
   #noteCandidates(notes: readonly CandidateRecord[]): void {

@@ -415,8 +415,27 @@ export class Request implements StreamEnd, CarrierWaiter {
     const now = this.#startedAt;
     const found = this.#search(now);
     this.#attempts.deposit(now);
-    if (found instanceof GrapevineError) this.#fail(found);
-    else this.#launch(found, found.target.instance.agent, now);
+    this.#launchFirst(found, now);
+  }
+
+  #launchFirst(found: CandidateChoice | GrapevineError, now: Millis): void {
+    if (!(found instanceof GrapevineError)) {
+      this.#launchNext(found, now);
+      return;
+    }
+    const pauseMs = found.short === "circuit_open" ? this.#attempts.awaitProbe(now) : undefined;
+    if (pauseMs === undefined) this.#fail(found);
+    else
+      this.#timer = this.#owner.options.clock.at((now + pauseMs) as Millis, () =>
+        this.#searchAgain(),
+      );
+  }
+
+  #searchAgain(): void {
+    this.#timer = undefined;
+    const now = this.#now();
+    if ((this.#deadlineLeft(now) ?? 1) <= 0) this.#onDeadline();
+    else this.#launchFirst(this.#search(now), now);
   }
 
   #search(now: Millis): CandidateChoice | GrapevineError {

@@ -359,6 +359,41 @@ describe("a request that cannot be routed", () => {
     expect(only && mesh.requests.breakerOf(only)).toBe("closed");
   });
 
+  describe("that arrives with a probe", () => {
+    function probed() {
+      const mesh = new RouterFixture(meshView([instance("only", "n1")]));
+      for (let failures = 0; failures < 11; failures += 1) {
+        mesh.open(front({ method: "POST" }));
+        mesh.backends.last.fail("link_reset");
+        mesh.clock.advance(500);
+      }
+      mesh.clock.advance(1_500);
+      mesh.open(front());
+      const probe = mesh.backends.last;
+      mesh.records.length = 0;
+      mesh.open(front({ method: "POST" }));
+      mesh.clock.advance(40);
+      return { mesh, probe };
+    }
+
+    it("waits for it, and is served if the instance has recovered", () => {
+      const { mesh, probe } = probed();
+      expect(mesh.records).toEqual([]);
+      probe.answer();
+      mesh.clock.advance(25);
+      mesh.backends.last.answer();
+      expect(mesh.records.map(({ outcome }) => outcome)).toEqual(["answered", "answered"]);
+    });
+
+    it("is refused after a quarter of a second of silence, and later ones at once", () => {
+      const { mesh } = probed();
+      mesh.clock.advance(210);
+      expect(mesh.records).toMatchObject([{ error: "circuit_open", executed: "no" }]);
+      mesh.open(front());
+      expect(mesh.records.map(({ error }) => error)).toEqual(["circuit_open", "circuit_open"]);
+    });
+  });
+
   it("tells an HTTP client how to use a TCP service", () => {
     const mesh = new RouterFixture(meshView([instance("only", "n1", { protocol: "tcp" })]));
     const error = refusal(mesh);
