@@ -9,22 +9,10 @@
  * overwrite each other's totals. That is excused if it is due to a fault; hosts that join, leave or
  * die are no excuse.
  */
+
 import type { CreateChecker } from "../checker.ts";
 import { Excuses } from "../excuses.ts";
-
-/** None of these lets a process keep running that others believe gone. */
-const HARMLESS: ReadonlySet<string> = new Set([
-  "leave",
-  "crash kill",
-  "crash power",
-  "overload",
-  "application errors",
-  "application slow",
-  "application hangs",
-  "disk full",
-  "disk slow",
-  "disk torn",
-]);
+import { mayDisagree } from "./disagreement.ts";
 
 interface Tally {
   /** The node of each live activation. */
@@ -79,11 +67,8 @@ export const keptCalls: CreateChecker = ({ detectMs }) => {
       activated: ({ at, node, actor, activation }) => {
         const tally = tallyOf(actor);
         const since = at - detectMs * 1_000;
-        tally.isDisputed ||= [...tally.lives.values()].some(
-          (other) =>
-            excuses.isStruck(node, since, HARMLESS) ||
-            excuses.isStruck(other, since, HARMLESS) ||
-            !excuses.areConnected(node, other, since),
+        tally.isDisputed ||= [...tally.lives.values()].some((other) =>
+          mayDisagree(excuses, node, other, since),
         );
         tally.lives.set(activation, node);
       },

@@ -1,13 +1,14 @@
 /**
  * S-A1: connected nodes hold at most one activation of an actor, except during a hand-over.
  *
- * When a ring changes, nodes learn of it one after another. Until they all have, two of them may
- * legitimately consider themselves the owner of an actor. So an overlap is a violation only if it
- * outlasts the time that connected, healthy nodes need to agree. Two activations in one process are
- * a violation immediately.
+ * A hand-over takes a second at most, also while hosts join, leave and die. Nodes that a fault has
+ * separated may each hold an activation until they agree again, but no longer. Two activations in
+ * one process are a violation immediately.
  */
+
 import type { CreateChecker, Reporter } from "../checker.ts";
 import { Excuses } from "../excuses.ts";
+import { mayDisagree } from "./disagreement.ts";
 
 interface Life {
   readonly node: number;
@@ -20,11 +21,10 @@ interface Overlap {
   readonly since: number;
 }
 
-/** Time for the change of owner to spread by anti-entropy alone, after the death was detected. */
-const SPREAD_MS = 30_000;
+const HANDOVER_US = 1_000_000;
 
 /** Pairs of lives that overlap, until one ends or the overlap lasts too long. */
-function watchOverlaps(excuses: Excuses, handoverUs: number) {
+function watchOverlaps(excuses: Excuses, agreeUs: number) {
   let overlaps: Overlap[] = [];
   return {
     add: (overlap: Overlap) => {
@@ -35,16 +35,13 @@ function watchOverlaps(excuses: Excuses, handoverUs: number) {
     },
     judge: (now: number, report: Reporter) => {
       if (overlaps.length === 0) return;
-      const over = overlaps.filter(({ since }) => now - since > handoverUs);
+      const isOverdue = ({ lives: [one, other], since }: Overlap) =>
+        now - since > HANDOVER_US && !mayDisagree(excuses, one.node, other.node, now - agreeUs);
+      const over = overlaps.filter(isOverdue);
       if (over.length === 0) return;
-      overlaps = overlaps.filter(({ since }) => now - since <= handoverUs);
+      overlaps = overlaps.filter((overlap) => !over.includes(overlap));
       for (const { actor, lives, since } of over) {
         const [one, other] = lives;
-        const isExcused =
-          !excuses.isHealthy(one.node, since) ||
-          !excuses.isHealthy(other.node, since) ||
-          !excuses.areConnected(one.node, other.node, since);
-        if (isExcused) continue;
         const ms = (now - since) / 1_000;
         report(`${actor} has lived on n${one.node} and on n${other.node} for ${ms} ms`, [
           one.node,
@@ -58,7 +55,7 @@ function watchOverlaps(excuses: Excuses, handoverUs: number) {
 export const oneActivation: CreateChecker = ({ detectMs, nodes }) => {
   const excuses = new Excuses();
   const lives = new Map<string, Life[]>();
-  const overlaps = watchOverlaps(excuses, (detectMs + SPREAD_MS) * 1_000);
+  const overlaps = watchOverlaps(excuses, detectMs * 1_000);
   const { judge, end } = overlaps;
   return {
     name: "S-A1",

@@ -2,8 +2,8 @@
  * L-B6: ten seconds after the last fault less than one request in a hundred fails.
  *
  * This applies sooner than L-R4 but allows some failures: a breaker that opened at the last moment
- * of a fault still has to find out that its instance has recovered. That takes a request, and the
- * refusals of a burst that arrives with it count as one failure, once for each node and service.
+ * of a fault still has to find out that its instance has recovered. The requests that arrive
+ * with that probe wait for it, so none of them is excused.
  *
  * Callers on sockets have two more excuses. Tunnels are not hedged, so they wait until a link that a
  * fault has left silent misses its ping. And a probe that its caller aborts delays the next one.
@@ -17,8 +17,6 @@ const RECOVERY_MS = 10_000;
 const FAILED_SHARE_MAX = 0.01;
 const SLACK_MS = 1_000;
 const SILENT_US = (LINK_DEFAULTS.pingIntervalMs + LINK_DEFAULTS.pingTimeoutMs + SLACK_MS) * 1_000;
-/** Far less than the interval between probes. */
-const BURST_US = 100_000;
 const NEXT_PROBE_US = (BREAKER_DEFAULTS.outageProbeMs + SLACK_MS) * 1_000;
 
 export const recovered: CreateChecker = () => {
@@ -28,13 +26,6 @@ export const recovered: CreateChecker = () => {
   let hasSockets = false;
   /** Until when, by error: for all nodes, or for one node and service. */
   const excused = new Map<string, number>();
-  /** When a breaker first refused a request, by node and service. */
-  const refusedAt = new Map<string, number>();
-  const isOfFirstBurst = (place: string, at: number): boolean => {
-    const first = refusedAt.get(place);
-    if (first === undefined) refusedAt.set(place, at);
-    return first !== undefined && at - first < BURST_US;
-  };
   return {
     name: "L-B6",
     statement: "ten seconds after the last fault less than one request in a hundred fails",
@@ -62,7 +53,6 @@ export const recovered: CreateChecker = () => {
         const { at, node, request, status, error } = event;
         const until = excused.get(error) ?? excused.get(`${error} ${node} ${service}`) ?? 0;
         if (hasSockets && at < until) return;
-        if (error === "circuit_open" && isOfFirstBurst(`${node} ${service}`, at)) return;
         report.judged();
         asked += 1;
         if (error === "" && status < 500) return;

@@ -1,9 +1,7 @@
 /**
  * S-M5: no healthy node believes a healthy, connected member dead.
  *
- * A mesh that is partitioned again and again is not judged. A member that is accused each time
- * damps itself, as S-M12 requires, and stays dead even for its own side until the partitions end.
- * Nor is a member judged that two liars have just accused: two accusers suffice by design.
+ * A member that two liars have just accused is not judged: two accusers suffice by design.
  */
 import type { CreateChecker } from "../checker.ts";
 import { Excuses } from "../excuses.ts";
@@ -38,7 +36,7 @@ export const accuracy: CreateChecker = ({ detectMs, nodes }) => {
         if (belief !== "dead" || subject < 0 || node >= nodes) return;
         const since = at - detectMs * 1_000;
         if (!excuses.isHealthy(subject, since) || !excuses.isHealthy(node, since)) return;
-        if (!excuses.areConnected(node, subject, since) || excuses.isShaken(at)) return;
+        if (!excuses.areConnected(node, subject, since)) return;
         if (isFramed(subject, since)) return;
         report(`n${node} believes n${subject} dead (${why}), which is running and healthy`, [
           node,

@@ -44,7 +44,6 @@ export const loneLiar: CreateChecker = ({ nodes, detectMs }) => {
       excuses.isHealthy(subject, since) &&
       excuses.isHealthy(node, since) &&
       excuses.areConnected(node, subject, since) &&
-      !excuses.isShaken(at) &&
       (lastAccusedAt === undefined || lastAccusedAt < at - ACCUSED_US)
     );
   };
