@@ -2,9 +2,11 @@
  * Crosses protocols with kinds of failure, on two real agents. In each cell, the verdict must agree
  * with what a real client counted, and its remedy must not make things worse.
  */
+import type { ChildProcess } from "node:child_process";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type ActorConnection, connect, defineActor, withOptions } from "../../index.ts";
 import type { Finding, Overview } from "../../observe/contract.ts";
+import { spawnDyingHost } from "./dying-host.ts";
 import {
   closeAll,
   grpcBehindProxy,
@@ -16,6 +18,8 @@ import {
 import { type AgentProcess, eventually, Fleet } from "./fleet.ts";
 
 const CALLS = 50;
+/** Two in five, see below. */
+const FAILING_CALLS = 20;
 const TOLERANCE = 0.02;
 /** How two in five requests ask to be treated; the other kinds of failure come from policies. */
 const TREATMENTS = {
@@ -35,7 +39,7 @@ const CELLS = Object.entries({
   h2c: OF_HTTP,
   grpc: [...OF_HTTP, "status"],
   tcp: ["reset", "timeout", "refusal", "limit", "canary"],
-  actor: ["error", "timeout", "refusal", "limit"],
+  actor: ["error", "reset", "timeout", "refusal", "limit"],
 } satisfies Record<string, readonly Failure[]>).flatMap(([protocol, failures]) =>
   failures.map((failure: Failure) => {
     const name = `${protocol}-${failure}`;
@@ -48,12 +52,14 @@ const fleet = new Fleet();
 const connections: ActorConnection[] = [];
 const clients = new Map<Cell, (treatment: Treatment) => Promise<boolean>>();
 const counted = new Map<Cell, number>();
+let dyingHost: ChildProcess | undefined;
 let front: AgentProcess;
 let back: AgentProcess;
 let overview: Overview;
 
 afterAll(async () => {
   closeAll();
+  dyingHost?.kill("SIGKILL");
   for (const connection of connections) await connection.close();
   await fleet[Symbol.asyncDispose]();
 });
@@ -101,22 +107,38 @@ async function startService(cell: Cell): Promise<void> {
   clients.set(cell, protocol.client(front, `${cell.name}.mesh`));
 }
 
+/** Starts the host that dies when the last call of a measurement has reached it. */
+async function startDyingHost({ name }: Cell): Promise<void> {
+  dyingHost = spawnDyingHost(back.socket, name, FAILING_CALLS);
+  const types = () =>
+    fleet.api(front, "GET", "/v1/actors") as Promise<{ type: string; hosts: unknown[] }[]>;
+  await eventually("the host", 20_000, types, (seen) =>
+    seen.some(({ type, hosts }) => type === name && hosts.length > 0),
+  );
+}
+
 async function startActors(cells: readonly Cell[]): Promise<void> {
   const types = cells.map(({ name }) =>
     defineActor(name, () => ({
       ok: async () => {},
       forbidden: async () => {},
+      reset: async () => {},
       error: () => Promise.reject(new Error("broken")),
       hang: () => new Promise((resolve) => setTimeout(resolve, PATIENCE_MS + 500)),
     })),
   );
   const caller = await connect({ socket: front.socket });
-  connections.push(caller, await connect({ socket: back.socket, actors: types }));
+  const actors = types.filter((_, at) => cells[at]?.failure !== "reset");
+  connections.push(caller, await connect({ socket: back.socket, actors }));
   let keys = 0;
   for (const [at, type] of types.entries()) {
-    clients.set(cells[at] as Cell, (treatment) => {
+    const cell = cells[at] as Cell;
+    if (cell.failure === "reset") await startDyingHost(cell);
+    // The host's death must end the calls, not their timeout.
+    const timeoutMs = cell.failure === "reset" ? 600_000 : PATIENCE_MS;
+    clients.set(cell, (treatment) => {
       keys += 1;
-      const actor = caller.actor(type, `key-${keys}`)[withOptions]({ timeoutMs: PATIENCE_MS });
+      const actor = caller.actor(type, `key-${keys}`)[withOptions]({ timeoutMs });
       return actor[treatment as "ok"]().then(
         () => true,
         () => false,
@@ -153,6 +175,7 @@ async function follow(cell: Cell, remedy: string): Promise<void> {
     await fleet.command(agent === "back" ? back : front, command.split(" "));
   else if (remedy.startsWith(`Set the weight of ${cell.name}-v2 to 0`))
     await apply(policiesOf(cell, 0));
+  else if (/start a program that hosts it/i.test(remedy)) await startDyingHost(cell);
   else expect(remedy).toMatch(/^(?:Read the log|Allow it, or stop|Slow \S+ down|Fix the cause)/);
 }
 
@@ -166,7 +189,7 @@ beforeAll(async () => {
     CELLS.every((cell) => cell.protocol === "actor" || reported(seen, cell) === 0),
   );
   const types = () => fleet.api(front, "GET", "/v1/actors") as Promise<unknown[]>;
-  await eventually("all actor types", 20_000, types, ({ length }) => length === 4);
+  await eventually("all actor types", 20_000, types, ({ length }) => length === 5);
   await apply(CELLS.flatMap((cell) => policiesOf(cell)));
   await Promise.all(CELLS.map(async (cell) => counted.set(cell, await measure(cell))));
   const agrees = (seen: Overview) => {
