@@ -37,6 +37,11 @@ export function disagreements(fleet: Fleet): string[] {
     agreed ??= found.length === 0 ? table : undefined;
   }
   compareRoots(running, add);
+  const [first] = running;
+  for (const { name, agent } of running) {
+    if (agent?.rules.digest === first?.agent?.rules.digest) continue;
+    add(`${name} and ${first?.name} have different policies or revocations`);
+  }
   if (found.length > 0) return found;
   compareRegistrations(running, add);
   for (const host of running.slice(0, mirrorsMax(fleet)))

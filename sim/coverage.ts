@@ -41,7 +41,7 @@ const FAULTS = [
   ...["disk rolled back", "disk slow", "disk torn", "half-open", "join wave", "leave", "loss"],
   ...["low bandwidth", "overload", "partition", "partition one way", "pause", "reset", "slow"],
   ...["starve", "swapped addresses", "swizzle", "upgrade", "zone cut", "zone power"],
-  ...["sockets drops", "sockets refuses"],
+  ...["sockets drops", "sockets refuses", "apply", "revoke"],
   ...BYZANTINE_BEHAVIOURS.map((behaviour) => `byzantine ${behaviour}`),
   ...["left broken: cut", "left broken: deaf", "left broken: pause", "left broken: power"],
 ] as const;

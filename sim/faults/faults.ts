@@ -8,7 +8,7 @@ import type { Fleet } from "../node/fleet.ts";
 import type { PlanEvent } from "../plans/event.ts";
 import type { Broken } from "../plans/plan.ts";
 import type { Workload } from "../workload/workload.ts";
-import { FaultSite, type Undo } from "./fault-site.ts";
+import { type EventOf, FaultSite, type Undo } from "./fault-site.ts";
 import { MachineFaults } from "./machine-faults.ts";
 import { PathFaults } from "./network-faults.ts";
 
@@ -95,6 +95,10 @@ export class Faults {
       case "deregister":
         this.#workload.registration(event);
         return;
+      case "apply":
+      case "revoke":
+        this.#operate(event);
+        return;
       case "overload":
         this.#site.count("overload");
         this.#workload.overload(event);
@@ -103,6 +107,19 @@ export class Faults {
       default:
         this.#onMachine(event);
     }
+  }
+
+  /** A command to an agent that is down or leaving fails, and one to a paused agent waits. */
+  #operate(event: EventOf<"apply" | "revoke">): void {
+    const { world } = this.#site.fleet;
+    const { agent } = this.#site.host(event.node);
+    if (agent === undefined) return;
+    world.plan(world.now, agent.lane, "application", () => {
+      if (agent.node.isLeaving) return;
+      this.#site.count(event.kind);
+      if (event.kind === "revoke") agent.rules.revoke();
+      else agent.rules.apply(event.policy, event.isDeletion);
+    });
   }
 
   #onPath(event: PlanEvent): void {

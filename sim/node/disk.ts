@@ -17,6 +17,11 @@ export interface Written {
   readonly at: number;
 }
 
+interface WrittenPolicy {
+  readonly message: Uint8Array;
+  at: number;
+}
+
 /** "slow" delays syncs. "torn" leaves partial writes after a power failure. */
 export type DiskMode = "well" | "full" | "slow" | "torn";
 
@@ -24,6 +29,8 @@ interface Snapshot {
   readonly epoch: number;
   readonly registrations: readonly (readonly [string, InstanceEntry])[];
   readonly documents: readonly (readonly [string, Written])[];
+  readonly policies: readonly (readonly [string, WrittenPolicy])[];
+  readonly revocations: Uint8Array | undefined;
 }
 
 const SLOW_MS = 1_000;
@@ -51,6 +58,10 @@ export class Disk {
   #common: ReadonlyMap<string, Written> = new Map();
   /** Documents written since, which take precedence. */
   readonly #documents = new Map<string, Written>();
+  /** The newest list; synced at once. */
+  revocations: Uint8Array | undefined;
+  /** By hash. */
+  readonly #policies = new Map<string, WrittenPolicy>();
   /** The members on all disks at the start of the run. */
   #commonPeers: ReadonlyMap<NodeId, string> = new Map();
   /** Their addresses as written since; undefined for a member that was forgotten. */
@@ -59,9 +70,10 @@ export class Disk {
   /** Called before each start. */
   takeSnapshot(): void {
     if (!this.keepsSnapshot) return;
-    const { epoch, registrations } = this;
+    const { epoch, registrations, revocations } = this;
+    const policies = [...this.#policies];
     const documents = [...this.#documents];
-    this.#snapshot = { epoch, registrations: [...registrations], documents };
+    this.#snapshot = { epoch, registrations: [...registrations], documents, policies, revocations };
   }
 
   /** The epoch of the next start: greater than every earlier one, and at least the wall clock. */
@@ -104,6 +116,26 @@ export class Disk {
     if (!this.isFull) this.#documents.set(writtenKey(owner, part), { owner, message, at });
   }
 
+  /** Without a message, the policy is deleted. */
+  keepPolicy(hash: string, message: Uint8Array | undefined, at: number): void {
+    if (this.isFull) return;
+    if (message === undefined) this.#policies.delete(hash);
+    else this.#policies.set(hash, { message, at });
+  }
+
+  syncPolicy(hash: string): void {
+    const written = this.#policies.get(hash);
+    if (written !== undefined) written.at = Number.NEGATIVE_INFINITY;
+  }
+
+  policies(): readonly Uint8Array[] {
+    return [...this.#policies.values()].map(({ message }) => message);
+  }
+
+  keepRevocations(list: Uint8Array): void {
+    if (!this.isFull) this.revocations = list;
+  }
+
   keepPeer(id: NodeId, bind: string): void {
     if (!this.isFull) this.#peers.set(id, bind);
   }
@@ -136,6 +168,8 @@ export class Disk {
 
   losePower(now: number): void {
     this.epoch = this.#syncedEpoch;
+    for (const [hash, { at }] of this.#policies)
+      if (now - at < UNSYNCED_US) this.#policies.delete(hash);
     for (const [key, written] of this.#documents) {
       if (now - written.at >= UNSYNCED_US) continue;
       if (this.mode === "torn") {
@@ -149,7 +183,10 @@ export class Disk {
   rollBack(): void {
     if (this.#snapshot === undefined) return;
     this.isRolledBack = true;
-    const { epoch, registrations, documents } = this.#snapshot;
+    const { epoch, registrations, documents, policies, revocations } = this.#snapshot;
+    this.revocations = revocations;
+    this.#policies.clear();
+    for (const [hash, written] of policies) this.#policies.set(hash, written);
     this.epoch = epoch;
     this.#syncedEpoch = epoch;
     this.registrations.clear();
@@ -165,6 +202,8 @@ export class Disk {
     this.registrations.clear();
     this.#commonPeers = new Map();
     this.#peers.clear();
+    this.#policies.clear();
+    this.revocations = undefined;
     this.forgetDocuments();
   }
 }

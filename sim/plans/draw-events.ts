@@ -5,12 +5,15 @@
 import type { Draws } from "../engine/draws.ts";
 import { BYZANTINE_BEHAVIOURS, type PlanEvent, type PlanEventKind } from "./event.ts";
 
+/** Operators act in every profile, so their events have no rates. */
+type FaultKind = Exclude<PlanEventKind, "apply" | "revoke">;
+
 export interface Shape {
   readonly nodes: number;
   readonly zones: number;
   readonly virtualMs: number;
   /** Expected number of faults per minute and kind, for 32 nodes. */
-  readonly rates: Partial<Record<PlanEventKind, number>>;
+  readonly rates: Partial<Record<FaultKind, number>>;
 }
 
 export function drawEvents(draws: Draws, late: Draws, shape: Shape): PlanEvent[] {
@@ -18,7 +21,7 @@ export function drawEvents(draws: Draws, late: Draws, shape: Shape): PlanEvent[]
   const events: PlanEvent[] = [];
   const minutes = virtualMs / 60_000;
   const ids = { next: 0, registered: [] as { node: number; service: string; id: string }[] };
-  for (const [kind, rate] of Object.entries(rates) as [PlanEventKind, number][]) {
+  for (const [kind, rate] of Object.entries(rates) as [FaultKind, number][]) {
     // The severity of each kind depends on the seed: some runs have none of it, some a lot.
     const isLoad = kind === "register" || kind === "deregister";
     const share = isLoad ? 1 : draws.pick([0, 0.5, 1, 1, 2]);
@@ -83,7 +86,7 @@ interface Ids {
 function drawEvent(
   draws: Draws,
   late: Draws,
-  kind: PlanEventKind,
+  kind: FaultKind,
   atMs: number,
   shape: Shape,
   ids: Ids,

@@ -64,6 +64,8 @@ function rulesOf({ nodes, zones }: Bounds): Readonly<Record<PlanEventKind, Rules
     clone: aWhile,
     register: instance,
     deregister: instance,
+    apply: { node, policy: LABEL, isDeletion: FLAG },
+    revoke: { node },
   };
 }
 

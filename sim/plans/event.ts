@@ -183,6 +183,15 @@ export type PlanEvent = {
       readonly service: string;
       readonly id: string;
     }
+  /** An operator changes or deletes a policy through the node's agent. */
+  | {
+      readonly kind: "apply";
+      readonly node: number;
+      readonly policy: string;
+      readonly isDeletion: boolean;
+    }
+  /** An operator gives the node's agent a list that revokes one more retired machine. */
+  | { readonly kind: "revoke"; readonly node: number }
 );
 export type PlanEventKind = PlanEvent["kind"];
 

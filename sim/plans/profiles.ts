@@ -3,12 +3,14 @@
  * their frequency and severity, the network and some of the protocol's own parameters are all
  * random, so that correctness never depends on one lucky setting.
  */
+
 import { GrapevineError } from "../../core/errors.ts";
 import { SERVICE_PROTOCOLS } from "../../core/types.ts";
 import { Draws } from "../engine/draws.ts";
 import { delaysBetween, LATENCY_MODELS, REGIONS } from "../network/latency.ts";
 import type { NetworkShape, PathShape } from "../network/paths.ts";
 import { drawEvents, drawRollingRestart, type Shape } from "./draw-events.ts";
+import { drawOperations } from "./draw-operations.ts";
 import { type Broken, PLAN_VERSION, type Plan, type PlanEvent, type WirePlan } from "./plan.ts";
 
 export const PROFILES = [
@@ -214,7 +216,7 @@ export function drawPlan(choice: ProfileChoice): Plan {
       ...(isFormed ? { callers: FORMED_CALLERS } : {}),
     },
     ...(profile === "wire" ? { wire: drawWire(seed) } : {}),
-    events: sorted([...drawEvents(draws, late, shape), ...rolling]),
+    events: withOperations(seed, shape, [...drawEvents(draws, late, shape), ...rolling]),
     broken: isCalm ? [] : drawBroken(late, nodes),
   };
 }
@@ -313,6 +315,10 @@ function drawBroken(late: Draws, nodes: number): Broken[] {
   return late
     .distinct(count, nodes)
     .map((node) => ({ node, how: late.pick(["power", "pause", "cut", "deaf"]) }));
+}
+
+function withOperations(seed: number, shape: Shape, faults: readonly PlanEvent[]): PlanEvent[] {
+  return sorted([...faults, ...drawOperations(seed, shape, faults)]);
 }
 
 function sorted(events: readonly PlanEvent[]): PlanEvent[] {

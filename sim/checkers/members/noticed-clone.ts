@@ -11,7 +11,7 @@ const NOTICE_US = 15_000_000;
 
 export const noticedClone: CreateChecker = ({ nodes }) => {
   const excuses = new Excuses();
-  const noticed = new Set<number>();
+  const noticedAt = new Map<number, number>();
   const clones = new Map<number, { readonly node: number; readonly at: number }>();
   return {
     name: "L-M13",
@@ -19,8 +19,8 @@ export const noticedClone: CreateChecker = ({ nodes }) => {
     on: {
       start: (event) => excuses.onStart(event),
       stop: (event) => excuses.onStop(event),
-      duplicate: ({ subject }) => {
-        noticed.add(subject);
+      duplicate: ({ at, subject }) => {
+        noticedAt.set(subject, at);
       },
       fault: (event, report) => {
         if (event.fault !== "clone") {
@@ -29,12 +29,12 @@ export const noticedClone: CreateChecker = ({ nodes }) => {
         }
         const [node = nodes] = event.left;
         if (event.on) {
-          noticed.delete(node);
           clones.set(event.id, { node, at: event.at });
           return;
         }
         const clone = clones.get(event.id);
-        if (clone === undefined || event.at - clone.at < NOTICE_US || noticed.has(node)) return;
+        if (clone === undefined || event.at - clone.at < NOTICE_US) return;
+        if ((noticedAt.get(node) ?? -1) >= clone.at) return;
         if (!excuses.isHealthy(node, clone.at) || !excuses.isQuiet(clone.at)) return;
         const ms = (event.at - clone.at) / 1_000;
         report(`no node noticed within ${ms} ms that n${node} ran twice`, [node]);

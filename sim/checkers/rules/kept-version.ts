@@ -1,0 +1,49 @@
+/**
+ * S-P4: an agent never returns to an older policy or list of revocations.
+ *
+ * This holds across restarts, too, unless the disk lost what it had not synced or was at fault.
+ */
+import type { CreateChecker } from "../checker.ts";
+
+export const keptVersion: CreateChecker = () => {
+  /** By node and subject: the version in force, and the one that a restart must restore. */
+  const held = new Map<number, Map<string, number>>();
+  const owed = new Map<number, Map<string, number>>();
+  const hasLostWrites = new Set<number>();
+  return {
+    name: "S-P4",
+    statement: "an agent never returns to an older policy or list of revocations",
+    on: {
+      fault: ({ fault, left }) => {
+        if (fault === "disk full") for (const node of left) hasLostWrites.add(node);
+      },
+      stop: ({ node, how }) => {
+        if (how === "power") hasLostWrites.add(node);
+      },
+      start: ({ node, disk }) => {
+        const before = owed.get(node) ?? held.get(node);
+        held.delete(node);
+        owed.delete(node);
+        if (before !== undefined && disk === "kept" && !hasLostWrites.has(node))
+          owed.set(node, before);
+      },
+      adopted: ({ node, subject, version }, report) => {
+        const versions = held.get(node) ?? new Map<string, number>();
+        const former = versions.get(subject) ?? owed.get(node)?.get(subject) ?? 0;
+        held.set(node, versions.set(subject, version));
+        if (version >= former) return;
+        report(`n${node} went back from version ${former} of ${subject} to ${version}`, [node]);
+      },
+      // A restarted agent restores its disk before it connects to anyone.
+      linked: ({ node }, report) => {
+        const before = owed.get(node);
+        if (before === undefined) return;
+        owed.delete(node);
+        for (const [subject, version] of before) {
+          if (held.get(node)?.has(subject) === true) continue;
+          report(`n${node} has lost version ${version} of ${subject} in a restart`, [node]);
+        }
+      },
+    },
+  };
+};
