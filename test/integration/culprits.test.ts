@@ -113,8 +113,8 @@ describe("the verdict of any agent", () => {
       await offer(agent, "stock", { errorShare: 1 });
     }
     for (const service of ["search", "cart", "stock"]) void send(a, `http://${service}.mesh/`);
-    void send(a, "http://example.com/");
     const port = await fleet.server((_request, response) => response.end());
+    void send(a, `http://localhost:${port}/`);
     // An agent that has already seen the other's registration refuses its own, so only some succeed.
     const ids = Array.from({ length: 12 }, (_, at) => `mail-${at}`);
     const register = (each: AgentProcess, id: string) =>
@@ -129,7 +129,7 @@ describe("the verdict of any agent", () => {
       /search-d is slow/,
       /cart-d fails \d+%/,
       /Failed requests to stock are no longer retried/,
-      /Requests from clients to example\.com are refused/,
+      /Requests from clients to localhost are refused/,
       /mail-\d+ is registered on two nodes|instances are registered on two nodes/,
       /b runs out of file/,
       /certificate of e (ex|has)/,

@@ -1,4 +1,5 @@
 /** What the control transport is given, and what it offers beyond the seam ControlTransport. */
+import type { LookupFunction } from "node:net";
 import type { CloseReason, ControlTransport } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { NodeIdentity } from "../identity/node-identity.ts";
@@ -30,6 +31,8 @@ export interface ControlTransportOptions {
   readonly report: (event: ControlEvent) => void;
   /** Interval for gossip repair, expired certificates and unused connections. Default 5 s. */
   readonly upkeepMs?: number;
+  /** Resolves the names that are dialled. Default: the system's resolver. */
+  readonly lookup?: LookupFunction;
 }
 
 export interface ControlSnapshot {

@@ -81,6 +81,7 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
       privateKey: identity.privateKey,
       bind: { host: await resolved(bind.host), port: bind.port },
       topics,
+      lookup: this.#options.lookup,
       secure: {
         self: identity.id,
         trustDomain: identity.trustDomain,

@@ -4,6 +4,7 @@
  * connections, because the failure detector does. Its limits allow many agents on one address.
  */
 
+import type { LookupFunction } from "node:net";
 import type { GossipSub } from "@libp2p/gossipsub";
 import { identify } from "@libp2p/identify";
 import type {
@@ -53,6 +54,7 @@ export interface ControlNodeOptions {
   readonly bind: HostPort;
   readonly topics: readonly string[];
   readonly secure: SecureChannelOptions;
+  readonly lookup?: LookupFunction | undefined;
   /** Called for each raw connection, before its handshake. */
   readonly onRawConnection: (connection: Parameters<typeof coalesceWrites>[0]) => void;
 }
@@ -132,7 +134,9 @@ export async function createControlNode(options: ControlNodeOptions): Promise<Co
 
 /** The layers of a connection, from the socket upwards. */
 function connectionStack(options: ControlNodeOptions, guests: Guests) {
-  const { secure } = options;
+  const { secure, lookup } = options;
+  // libp2p passes these on to net.connect.
+  const dialOpts = { noDelay: true, lookup };
   return {
     transports: [
       tcp({
@@ -140,6 +144,7 @@ function connectionStack(options: ControlNodeOptions, guests: Guests) {
         outboundSocketInactivityTimeout: 0,
         backlog: 511,
         listenOpts: LISTEN_OPTIONS,
+        dialOpts,
       }),
     ],
     connectionProtector: (): ConnectionProtector => ({

@@ -1,5 +1,6 @@
 /** Real control transports on loopback for tests: certificates of one authority, recorded events. */
 
+import type { LookupFunction } from "node:net";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import type { CloseReason, ControlListener } from "../../../core/seams.ts";
 import { checkCertificate, issueCertificate } from "../../../core/trust/certificate.ts";
@@ -77,6 +78,16 @@ export function testIdentity(
   };
 }
 
+/** Knows two names, both on loopback, and asks no server. */
+const lookup: LookupFunction = (host, { all }, done) => {
+  const address = host === "localhost" || host === "far.example" ? "127.0.0.1" : undefined;
+  const unknown = Object.assign(new Error(`${host} is unknown here`), { code: "ENOTFOUND" });
+  setImmediate(() => {
+    if (address === undefined) done(unknown, []);
+    else done(null, all === true ? [{ address, family: 4 }] : address, 4);
+  });
+};
+
 export async function startNode(
   name: string,
   options: Partial<ControlTransportOptions> = {},
@@ -87,6 +98,7 @@ export async function startNode(
     identity,
     bind: "127.0.0.1:0",
     topics: ["documents"],
+    lookup,
     report: (event) => events.reports.push(event),
     check: (peer, certificate) => {
       const { trustDomain, roots } = identity;

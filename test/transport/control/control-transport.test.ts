@@ -1,7 +1,7 @@
 import net from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
 import { issueCertificate } from "../../../core/trust/certificate.ts";
-import type { NodeId } from "../../../core/types.ts";
+import { isOwnAddress, parseHostPort } from "../../../transport/addresses.ts";
 import { KeySigner, newSeed } from "../../../transport/identity/signing.ts";
 import { authority, bytes, connect, startNode, stopNodes, testIdentity, until } from "./cluster.ts";
 
@@ -130,7 +130,7 @@ describe("two agents", () => {
 
   it("support IPv6 and resolve names at each dial", async () => {
     const b = await startNode("b", { bind: "[::1]:0" });
-    const a = await startNode("a", { bind: "localhost:0" });
+    const a = await startNode("a", { bind: "127.0.0.1:0" });
     expect(b.transport.address).toMatch(/^\[::1\]:\d+$/);
     await connect(a, b);
     const c = await startNode("c");
@@ -196,6 +196,7 @@ describe("a peer that is gone", () => {
       "unreachable",
       "unreachable",
     ]);
+    expect(JSON.stringify(a.events.failed)).toContain("no-such-host.invalid is unknown here");
   });
 });
 
@@ -417,8 +418,7 @@ describe("where it listens", () => {
     expect(a.transport.advertised).not.toMatch(/^0\.0\.0\.0/);
     const b = await startNode("b", { advertise: "mesh.example:0" });
     expect(b.transport.advertised).toBe(`mesh.example:${portOf(b.transport.address)}`);
-    b.transport.dial(a.transport.advertised, a.id as NodeId);
-    await until("dialled", () => b.transport.isConnected(a.id));
+    expect(isOwnAddress(parseHostPort(a.transport.advertised)?.host ?? "")).toBe(true);
   });
 });
 
@@ -427,8 +427,12 @@ describe("a development identity", () => {
     const identity = { ...testIdentity("a"), dev: true };
     await expect(startNode("a", { identity, bind: "0.0.0.0:0" })).rejects.toThrow(/--dev refuses/);
     const a = await startNode("a", { identity });
-    a.transport.dial("192.0.2.1:7946", undefined);
-    await until("refused here", () => a.events.failed.length === 1);
-    expect(a.events.failed[0]?.reason.detail).toMatch(/--dev refuses 192\.0\.2\.1:7946/);
+    // Without the guard, both would lead to a closed port of this host.
+    for (const address of ["far.example:1", "0.0.0.0:1"]) a.transport.dial(address, undefined);
+    await until("refused here", () => a.events.failed.length === 2);
+    expect(a.events.failed.map(({ reason }) => reason.detail)).toEqual([
+      "--dev refuses far.example:1: it is not loopback",
+      "--dev refuses 0.0.0.0:1: it is not loopback",
+    ]);
   });
 });
