@@ -7,7 +7,7 @@ import { performance } from "node:perf_hooks";
 import { getSystemErrorName } from "node:util";
 import { holdTime, releaseTime } from "../clock.ts";
 import type { NodeLoop } from "./node-loop.ts";
-import { EAGAIN, EVENT_MORE, EVENT_WORDS, type SystemCalls } from "./system-calls.ts";
+import { EAGAIN, EVENT_ID, EVENT_MORE, EVENT_WORDS, type SystemCalls } from "./system-calls.ts";
 import { takeTurn, throwLater } from "./turn-end.ts";
 
 export interface Watched {
@@ -165,7 +165,7 @@ export class Epoll {
     const { events } = this.#calls;
     const end = this.#count * EVENT_WORDS;
     for (let at = 0; at < end; at += EVENT_WORDS) {
-      const id = events[at + 1] as number;
+      const id = events[at + EVENT_ID] as number;
       const mayHaveMore = ((events[at] as number) & EVENT_MORE) !== 0;
       const watched = this.#watched[id];
       if (watched !== undefined) this.#show(watched, mayHaveMore);

@@ -26,8 +26,11 @@ export interface SystemCalls {
   readonly events: Int32Array;
 }
 
-/** A packed epoll_event: 32 bits of flags, 64 of data. */
-export const EVENT_WORDS = 3;
+/** An epoll_event has 32 bits of flags and 64 of data. Only x86 packs it; others align the data. */
+const IS_PACKED = process.arch === "x64" || process.arch === "ia32";
+export const EVENT_WORDS = IS_PACKED ? 3 : 4;
+/** The word at which the data begins. */
+export const EVENT_ID = IS_PACKED ? 1 : 2;
 const EPOLLIN = 1;
 /** A read stops at urgent data, although more input follows it. */
 const EPOLLPRI = 2;
@@ -54,14 +57,14 @@ export function loadSystemCalls(): SystemCalls {
   const events = new Int32Array(new ArrayBuffer(4 * EVENT_WORDS * EVENTS_MAX));
   const [eventAt, eventsAt] = [koffi.address(event), Number(koffi.address(events))];
   // Unlike read and write, these go straight to the socket, without the cost of the file layer.
-  const read = find("recv", "int", "int", "uint64_t", "int", "int");
-  const write = find("send", "int", "int", "uint64_t", "int", "int");
+  const read = find("recv", "int", "int", "uint64_t", "size_t", "int");
+  const write = find("send", "int", "int", "uint64_t", "size_t", "int");
   const create = find("epoll_create1", "int", "int");
   const control = find("epoll_ctl", "int", "int", "int", "int", "uint64_t");
   const wait = find("epoll_wait", "int", "int", "uint64_t", "int", "int");
   const set = (epoll: number, action: number, descriptor: number, flags: number, id: number) => {
     event[0] = flags;
-    event[1] = id;
+    event[EVENT_ID] = id;
     return control(epoll, action, descriptor, eventAt);
   };
   return {
