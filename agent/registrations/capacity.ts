@@ -11,10 +11,12 @@ import {
 } from "../../core/limits.ts";
 import { CERTIFICATE_BYTES_MAX } from "../../core/trust/certificate.ts";
 import type { InstanceEntry } from "../../membership/directory/document.ts";
-import { validateOwnContent } from "../../membership/directory/document-codec.ts";
+import { SHARDS_MAX, validateOwnContent } from "../../membership/directory/document-codec.ts";
 
-/** Instances up to this total size always fit, so the full check is skipped. */
+/** If no shard has more bytes of instances, all fit, and the full check is skipped. */
 const SURELY_FITTING_BYTES = 16 * 1024;
+/** What a document adds to each entry, such as its health. */
+const ENTRY_EXTRA_BYTES = 16;
 
 const LABEL_VALUE = "x".repeat(255);
 const LABEL_NAMES = Array.from({ length: 32 }, (_, at) => `${at}`.padStart(63, "x"));
@@ -50,6 +52,8 @@ export interface Occupant {
   readonly entry: InstanceEntry;
   /** Encoded size of the entry. */
   readonly entryBytes: number;
+  /** Where the entry goes if the document has the most shards. */
+  readonly shard: number;
 }
 
 export class Capacity {
@@ -102,9 +106,11 @@ export function isPublishable(
 }
 
 function validateOccupant(wanted: Occupant, all: readonly Occupant[]): string | undefined {
-  let bytes = 0;
-  for (const occupant of all) bytes += occupant.entryBytes;
-  const isSmall = bytes <= SURELY_FITTING_BYTES;
+  const shardBytes = new Array<number>(SHARDS_MAX).fill(0);
+  for (const { shard, entryBytes } of all) {
+    shardBytes[shard] = (shardBytes[shard] ?? 0) + entryBytes + ENTRY_EXTRA_BYTES;
+  }
+  const isSmall = Math.max(...shardBytes) <= SURELY_FITTING_BYTES;
   const entries = (isSmall ? [wanted] : all).map(({ entry }) => entry);
   const instances = isSmall ? entries : [...entries, ...ACTOR_ENTRIES];
   return validateOwnContent({ ...LARGEST_HEAD, instances });

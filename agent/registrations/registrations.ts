@@ -419,7 +419,9 @@ export class Registrations {
 
   #change(): RegistrationsChange {
     const rows = this.#sorted();
-    const failing = rows.filter((row) => this.#describe(row).health === "failing");
+    const failing = rows.filter(
+      (row) => row.registration.check !== undefined && this.#statusOf(row).health === "failing",
+    );
     return { entries: rows.map((row) => row.entry), failing: failing.map((row) => row.key) };
   }
 }

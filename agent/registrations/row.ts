@@ -6,6 +6,7 @@ import { encode } from "../../core/codec.ts";
 import { serviceKey } from "../../core/names.ts";
 import type { InstanceHealth, Millis, ServiceKey } from "../../core/types.ts";
 import type { InstanceEntry } from "../../membership/directory/document.ts";
+import { shardOf } from "../../membership/directory/document-codec.ts";
 import type { CheckStatus } from "./checks/check-state.ts";
 import type { CheckSpec, RegisteredPort, Registration } from "./registration.ts";
 import { describeAddress } from "./registration.ts";
@@ -44,6 +45,7 @@ export interface Row {
   readonly registration: Registration;
   readonly entry: InstanceEntry;
   readonly entryBytes: number;
+  readonly shard: number;
   readonly origin: "api" | "config";
   readonly since: Millis;
   readonly served: ServedInstance;
@@ -70,7 +72,7 @@ export function createRow(
   const key = keyOf(registration, id);
   const entryBytes = encode(entry).length;
   const served = { service: serviceKey(namespace, name), id, protocol, ports: entry.ports };
-  return { key, id, registration, entry, entryBytes, origin, since, served };
+  return { key, id, registration, entry, entryBytes, shard: shardOf(entry), origin, since, served };
 }
 
 /** `checkStatus` is undefined for an instance without a check. */

@@ -341,8 +341,9 @@ export class Directory {
     const { self, checkCertificate } = this.#options;
     const verdict = checkCertificate(self, content.certificate);
     const certificate = readCertificate(content.certificate);
+    const valid = new Set(this.#own.document()?.instances);
     const instances = content.instances.filter((entry) => {
-      const problem = validateInstance(entry);
+      const problem = valid.has(entry) ? undefined : validateInstance(entry);
       const mayOffer = !verdict.ok || verdict.mayOffer(entry.namespace, entry.name);
       if (problem === undefined && mayOffer) return true;
       const reason =

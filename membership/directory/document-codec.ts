@@ -36,7 +36,7 @@ import {
   validateOrder,
 } from "./document-fields.ts";
 
-const SHARDS_MAX = 16;
+export const SHARDS_MAX = 16;
 export const HEAD_PART = 0;
 /** The vitals of part p are part VITALS_PART + p. */
 export const VITALS_PART = 32;
@@ -194,11 +194,15 @@ export function divideInstances(
   if (fits(content, content.instances, [])) return undefined;
   for (let count = 2; count <= SHARDS_MAX; count *= 2) {
     const shards: InstanceEntry[][] = Array.from({ length: count }, () => []);
-    for (const entry of content.instances) shards[hash32(instanceKey(entry)) % count]?.push(entry);
+    for (const entry of content.instances) shards[shardOf(entry, count)]?.push(entry);
     const seqs = new Array<number>(count).fill(SEQ_MAX);
     if (fits(content, [], seqs) && shards.every((shard) => fits(content, shard, []))) return shards;
   }
   return "too_large";
+}
+
+export function shardOf(entry: InstanceEntry, count = SHARDS_MAX): number {
+  return hash32(instanceKey(entry)) % count;
 }
 
 /** The reason why the content could not be published; undefined if it could. Call before setOwn. */

@@ -18,7 +18,7 @@ import {
   VITALS_PART,
   validateOwnContent,
 } from "./document-codec.ts";
-import { instanceKey, type OwnContent, SEQ_MAX } from "./document-fields.ts";
+import { instanceKey, type OwnContent, SEQ_MAX, validateContent } from "./document-fields.ts";
 import { PublishPace } from "./publish-pace.ts";
 
 export interface OwnConfig {
@@ -46,7 +46,6 @@ export class OwnStatements {
   readonly #random: Random;
   readonly #signer: Signer;
   #content: OwnContent | undefined;
-  #contentBytes = new Uint8Array();
   #failing: ReadonlySet<string> = new Set();
   #epoch: number;
   #seq = 0;
@@ -68,12 +67,13 @@ export class OwnStatements {
 
   /** Returns true, and schedules a publication, if the content has changed. */
   setContent(content: OwnContent, now: Millis): boolean {
-    const problem = validateOwnContent(content);
+    // Instances are added one by one, so only the new ones are checked; publishing checks the whole.
+    const known = new Set(this.#content?.instances);
+    const added = content.instances.filter((entry) => !known.has(entry));
+    const problem = validateOwnContent({ ...content, instances: added });
     assert(problem === undefined, `publishable registrations: ${problem}`);
-    const bytes = new Uint8Array(encode(content));
-    if (this.#content !== undefined && isEqual(bytes, this.#contentBytes)) return false;
+    if (this.#content !== undefined && isSameContent(content, this.#content)) return false;
     this.#content = content;
-    this.#contentBytes = bytes;
     this.#documentDueAt = this.#documentPace.nextAfter(now);
     return true;
   }
@@ -98,6 +98,7 @@ export class OwnStatements {
   }
 
   failing(): ReadonlySet<string> {
+    if (this.#failing.size === 0) return new Set();
     const own = this.#content?.instances.map(instanceKey) ?? [];
     return new Set(own.filter((key) => this.#failing.has(key)));
   }
@@ -141,6 +142,8 @@ export class OwnStatements {
     const { leaseMs } = this.#config;
     this.#notAfter = Math.max(0, Math.floor(wall + leaseMs));
     const messages: Uint8Array[] = [];
+    const problem = validateContent({ ...content });
+    assert(problem === undefined, `publishable registrations: ${problem}`);
     const divided = divideInstances(content);
     assert(divided !== "too_large", "setContent has refused what does not fit");
     this.#shards = (divided ?? []).map((instances, index) =>
@@ -212,6 +215,16 @@ export class OwnStatements {
 
 function failingOf(instances: readonly InstanceEntry[], failing: ReadonlySet<string>): string[] {
   return instances.map(instanceKey).filter((key) => failing.has(key));
+}
+
+function isSameContent(one: OwnContent, other: OwnContent): boolean {
+  const isSame = (left: unknown, right: unknown) =>
+    left === right || isEqual(new Uint8Array(encode(left)), new Uint8Array(encode(right)));
+  return (
+    one.instances.length === other.instances.length &&
+    isSame({ ...one, instances: [] }, { ...other, instances: [] }) &&
+    one.instances.every((entry, at) => isSame(entry, other.instances[at]))
+  );
 }
 
 function isEqual(one: Uint8Array, other: Uint8Array): boolean {
