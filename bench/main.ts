@@ -35,6 +35,7 @@ const BENCHES: Readonly<Record<string, () => Promise<Bench>>> = {
   observation: () => import("./observation/bench.ts"),
   dashboard: () => import("./dashboard/bench.ts"),
   overload: () => import("./overload/bench.ts"),
+  sizes: () => import("./sizes/bench.ts"),
   footprint: () => import("./footprint/bench.ts"),
 };
 

@@ -245,9 +245,19 @@ export class PolicyAdministration {
     }
     // Other agents may have sent changes in between.
     const changes = statements.map((statement) => this.#changeBy(statement));
+    this.#checkLimits(statements);
     await persist(statements.map(({ hash, message }) => ({ hash, bytes: message })));
     spread(statements);
     return changes;
+  }
+
+  #checkLimits(statements: readonly PolicyStatement[]): void {
+    const { replica, view } = this.#seams;
+    const excess = replica.excessOf(statements);
+    if (excess === undefined) return;
+    const names = excess.agents.map((id) => view().members.get(id)?.name ?? id);
+    const agents = names.length === 0 ? "" : `: ${names.join(", ")}`;
+    throw new GrapevineError("forbidden", `nothing was applied: ${excess.message}${agents}`);
   }
 
   /** Checks a signed object, and adds this agent's receipt. */
@@ -323,13 +333,14 @@ export class PolicyAdministration {
     const byKey = new Map(documents.map((document) => [keyOf(document), document]));
     const index = new PolicyIndex(documents);
     const facts = this.#facts(index);
+    const routing = this.#seams.routing();
     // A new policy for a route's parent leaves the backends behind, although the route is unchanged.
     const bypassesOf = (policy: PolicyDocument | undefined) =>
       policy === undefined
         ? []
-        : bypassWarnings(policy, documents, this.#seams.routing(), (key) =>
-            facts.service?.(key),
-          ).map(({ reason, message }) => `${reason}: ${message}`);
+        : bypassWarnings(policy, documents, routing, (key) => facts.service?.(key)).map(
+            ({ reason, message }) => `${reason}: ${message}`,
+          );
     return changes.map(({ key, change }) => {
       const { kind, namespace, name } = key;
       const document = byKey.get(keyOf(key));

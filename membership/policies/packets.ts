@@ -2,7 +2,7 @@
  * The packets with which two agents synchronize their policy stores. Each packet is self-contained,
  * so a lost one costs only time.
  *
- *   root      [1, root]       do we store the same?
+ *   root      [1, root, 1]    do we store the same? Agents that store only 8,192 names omit the 1.
  *   have      [2, hashes]     everything that I store
  *   want      [3, hashes]     send me these
  *   policies  [4, messages]   what you lack
@@ -12,10 +12,9 @@ import { decode, encode } from "../../core/codec.ts";
 import { CONTROL_PACKET_BYTES_MAX } from "../../core/limits.ts";
 import { isBytes, isWhole } from "../../core/trust/fields.ts";
 import { fromHex, toHex } from "../../core/trust/sha256.ts";
-import { POLICIES_MAX, POLICY_VERSIONS_MAX } from "./policy-store.ts";
 
 export type PolicyPacket =
-  | { readonly kind: "root"; readonly root: string }
+  | { readonly kind: "root"; readonly root: string; readonly isRoomy: boolean }
   | { readonly kind: "have" | "want"; readonly hashes: readonly string[] }
   | { readonly kind: "policies" | "fresh"; readonly messages: readonly Uint8Array[] }
   /** From a later version, so the peer is not to blame. */
@@ -27,7 +26,9 @@ const MESSAGES_MAX = 1_024;
 
 export function encodePolicyPacket(packet: Exclude<PolicyPacket, { kind: "unknown" }>): Uint8Array {
   const kind = KINDS.indexOf(packet.kind) + 1;
-  if (packet.kind === "root") return encode([kind, fromHex(packet.root)]);
+  if (packet.kind === "root") {
+    return encode([kind, fromHex(packet.root), ...(packet.isRoomy ? [1] : [])]);
+  }
   if ("messages" in packet) return encode([kind, packet.messages]);
   return encode([kind, fromHex(packet.hashes.join(""))]);
 }
@@ -41,7 +42,9 @@ export function decodePolicyPacket(bytes: Uint8Array): PolicyPacket | undefined 
   const value: unknown = fields[1];
   switch (kind) {
     case "root":
-      return isBytes(value, HASH_BYTES) ? { kind, root: toHex(value) } : undefined;
+      return isBytes(value, HASH_BYTES)
+        ? { kind, root: toHex(value), isRoomy: fields.length > 2 }
+        : undefined;
     case "have":
     case "want": {
       const hashes = readHashes(value);
@@ -56,7 +59,7 @@ export function decodePolicyPacket(bytes: Uint8Array): PolicyPacket | undefined 
 }
 
 function readHashes(value: unknown): string[] | undefined {
-  if (!isBytes(value, HASH_BYTES * POLICIES_MAX * POLICY_VERSIONS_MAX)) return undefined;
+  if (!isBytes(value, CONTROL_PACKET_BYTES_MAX)) return undefined;
   if (value.length % HASH_BYTES !== 0) return undefined;
   const hashes: string[] = [];
   for (let at = 0; at < value.length; at += HASH_BYTES) {

@@ -6,14 +6,11 @@
 import type { PolicyKey } from "../../core/policy.ts";
 import { sha256, toHex } from "../../core/trust/sha256.ts";
 import type { WallMillis } from "../../core/types.ts";
+import { isStorable, type PolicyUsage } from "./policy-limits.ts";
 import { ANCESTORS_MAX, type PolicyStatement } from "./statement.ts";
 
-/** Maximum number of objects in a mesh. */
-export const POLICIES_MAX = 8_192;
-/** Limit on the total size of all objects. */
-const POLICIES_BYTES_MAX = 64 * 1024 * 1024;
 /** Concurrent versions kept per object. */
-export const POLICY_VERSIONS_MAX = 8;
+const POLICY_VERSIONS_MAX = 8;
 /**
  * Deletions are kept this long, so that an agent that was disconnected cannot bring the object
  * back.
@@ -27,11 +24,28 @@ export class PolicyStore {
   readonly #versions = new Map<string, readonly PolicyStatement[]>();
   readonly #byHash = new Map<string, PolicyStatement>();
   #bytes = 0;
+  #objects = 0;
   #root: string | undefined;
 
   /** Number of statements. */
   get size(): number {
     return this.#byHash.size;
+  }
+
+  get usage(): PolicyUsage {
+    return { objects: this.#objects, names: this.#versions.size, bytes: this.#bytes };
+  }
+
+  /** What the usage would be with these statements, each of which replaces all of its object. */
+  usageWith(statements: readonly PolicyStatement[]): PolicyUsage {
+    let { objects, names, bytes } = this.usage;
+    for (const statement of new Map(statements.map((each) => [keyOf(each), each])).values()) {
+      const versions = this.versions(statement);
+      objects += Number(isLive([statement])) - Number(isLive(versions));
+      names += Number(versions.length === 0);
+      bytes += bytesOf([statement]) - bytesOf(versions);
+    }
+    return { objects, names, bytes };
   }
 
   find(hash: string): PolicyStatement | undefined {
@@ -66,11 +80,11 @@ export class PolicyStore {
     if (this.#byHash.has(statement.hash)) return "known";
     const versions = this.versions(statement);
     if (versions.some((version) => replaces(version, statement))) return "replaced";
-    if (!merged(versions, statement).includes(statement)) return "replaced";
-    const isFull =
-      (versions.length === 0 && this.#versions.size >= POLICIES_MAX) ||
-      this.#bytes + statement.message.length > POLICIES_BYTES_MAX;
-    return isFull ? "full" : "new";
+    const next = merged(versions, statement);
+    if (!next.includes(statement)) return "replaced";
+    const [more, moreBytes] = [next.length - versions.length, bytesOf(next) - bytesOf(versions)];
+    const isGrowing = more > 0 || moreBytes > 0;
+    return isGrowing && !isStorable(this.size + more, this.#bytes + moreBytes) ? "full" : "new";
   }
 
   /** Stores a new statement and returns those that it replaces. */
@@ -80,8 +94,10 @@ export class PolicyStore {
     const replaced = previous.filter((version) => !versions.includes(version));
     this.#versions.set(keyOf(statement), versions);
     this.#byHash.set(statement.hash, statement);
-    this.#bytes += statement.message.length;
+    this.#bytes += bytesOf([statement]);
+    this.#objects += Number(isLive(versions)) - Number(isLive(previous));
     this.#forget(replaced);
+    this.#root = undefined;
     return replaced;
   }
 
@@ -101,16 +117,24 @@ export class PolicyStore {
   }
 
   #forget(statements: readonly PolicyStatement[]): void {
-    for (const { hash, message } of statements) {
-      this.#byHash.delete(hash);
-      this.#bytes -= message.length;
-    }
+    if (statements.length === 0) return;
+    for (const { hash } of statements) this.#byHash.delete(hash);
+    this.#bytes -= bytesOf(statements);
     this.#root = undefined;
   }
 }
 
 export function keyOf({ group, kind, namespace, name }: PolicyKey): string {
   return `${group}/${kind}/${namespace}/${name}`;
+}
+
+function isLive([current]: readonly PolicyStatement[]): boolean {
+  return current !== undefined && current.object !== null;
+}
+
+/** Deletions are small, and limited by their number. */
+function bytesOf(statements: readonly PolicyStatement[]): number {
+  return statements.reduce((sum, { object, message }) => sum + (object ? message.length : 0), 0);
 }
 
 /** The versions that remain after adding `statement`. */

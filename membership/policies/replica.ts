@@ -2,6 +2,9 @@
  * This agent's replica of the mesh's policies. A new statement is forwarded to the connected peers
  * immediately and reaches every agent within a few hops. Losses are repaired by periodically
  * comparing stores with a random peer. A mesh without policies sends nothing.
+ *
+ * Compiling the policies and comparing stores take time in proportion to their number. A large store
+ * therefore does both at intervals while statements pour in, not for each packet.
  */
 import type { PolicyDocument, PolicyKey, PolicyObject } from "../../core/policy.ts";
 import type { Random, Verifier } from "../../core/seams.ts";
@@ -11,7 +14,9 @@ import type { DirectoryVerdict } from "../directory/anti-entropy.ts";
 import { SyncPeer, SyncPeers } from "../directory/anti-entropy-peers.ts";
 import type { OwnerCheck } from "../directory/document-codec.ts";
 import { Quarantine } from "../directory/quarantine.ts";
+import { Disagreements } from "./disagreements.ts";
 import { decodePolicyPacket, encodePolicyPacket } from "./packets.ts";
+import { type Excess, excessOf } from "./policy-limits.ts";
 import { PolicyStore } from "./policy-store.ts";
 import { ReadableVersions } from "./readable-versions.ts";
 import { type PolicyStatement, readPolicy, validatePolicy } from "./statement.ts";
@@ -38,6 +43,11 @@ const JITTER = 0.25;
 /** Maximum size of the policies in one packet. */
 const ANSWER_BYTES_MAX = 128 * 1024;
 const WANTED_AT_A_TIME = 256;
+/** A store of this many statements announces changes at intervals, which grow with its size. */
+const PACED_STATEMENTS_MIN = 256;
+const PACE_MS_PER_STATEMENT = 0.05;
+/** How long more statements are expected after an answer that was probably not the last. */
+const EXPECTED_MS = 2_000;
 const FORWARD_PEERS_MAX = 20;
 const REFUSALS_MAX = 1_024;
 /** Refusals expire, because clocks, trusted roots and certificates may be corrected. */
@@ -58,6 +68,15 @@ export class PolicyReplica {
   readonly #behind = new Set<NodeId>();
   /** Peers with different policies, which have been asked for them. */
   readonly #asked = new Set<NodeId>();
+  /** What remains to be fetched from each peer, the most urgent last. */
+  readonly #wanted = new Map<NodeId, string[]>();
+  readonly #cramped = new Set<NodeId>();
+  readonly #disagreements = new Disagreements();
+  /** What the next announcement covers: the peers that get the root, and whether the store changed. */
+  readonly #owed = new Set<NodeId>();
+  #isChanged = false;
+  #announceAt = 0 as Millis;
+  #expectedUntil: Millis | undefined;
   #compareAt: Millis | undefined;
   #documents: readonly PolicyDocument[] | undefined;
 
@@ -93,6 +112,10 @@ export class PolicyReplica {
     this.#peers.remove(peer);
     this.#behind.delete(peer);
     this.#asked.delete(peer);
+    this.#wanted.delete(peer);
+    this.#cramped.delete(peer);
+    this.#owed.delete(peer);
+    this.#disagreements.forget(peer);
     if (this.#peers.size === 0) this.#compareAt = undefined;
   }
 
@@ -114,7 +137,12 @@ export class PolicyReplica {
 
   /** True while a peer has policies that have not arrived yet. */
   get isCatchingUp(): boolean {
-    return this.#asked.size > 0;
+    return this.#asked.size > 0 || this.#isChanged || this.#expectedUntil !== undefined;
+  }
+
+  /** The limit of the mesh that these changes, made together, would exceed. */
+  excessOf(statements: readonly PolicyStatement[]): Excess | undefined {
+    return excessOf(this.store.usage, this.store.usageWith(statements), [...this.#cramped]);
   }
 
   /** The reason why other agents would refuse the statement; undefined if they would accept it. */
@@ -129,6 +157,7 @@ export class PolicyReplica {
     const fresh = statements.filter((statement) => this.store.noveltyOf(statement) === "new");
     for (const statement of fresh) this.#put(statement, out);
     this.#passOn(fresh, undefined, out);
+    this.#announce(now, out);
     this.#plan(now);
   }
 
@@ -151,12 +180,15 @@ export class PolicyReplica {
     this.#asked.delete(peer);
     switch (packet.kind) {
       case "root":
+        if (packet.isRoomy) this.#cramped.delete(peer);
+        else this.#cramped.add(peer);
         if (packet.root === this.store.root()) {
           this.#behind.delete(peer);
+          this.#disagreements.forget(peer);
           return "applied";
         }
         this.#asked.add(peer);
-        out.send(peer, encodePolicyPacket({ kind: "have", hashes: [...this.store.hashes()] }));
+        out.send(peer, encodePolicyPacket({ kind: "have", hashes: this.#inventory() }));
         return "applied";
       case "have":
         this.#onHave(peer, packet.hashes, now, out);
@@ -168,18 +200,31 @@ export class PolicyReplica {
         return "ignored";
       default: {
         const isProgress = this.#onPolicies(from, packet.messages, now, wall, out);
+        const isListed = this.#wanted.has(peer);
+        const isFetching = isProgress && packet.kind === "policies" && this.#fetch(peer, now, out);
+        if (isProgress) {
+          const isMore = isFetching || (!isListed && bytes.length > ANSWER_BYTES_MAX / 2);
+          this.#expectedUntil = isMore ? ((now + EXPECTED_MS) as Millis) : undefined;
+        }
         // The peer either sees that this agent has caught up, or sends what is still missing.
-        if (isProgress || packet.kind === "fresh") this.#sendRoot(peer, out);
+        if (!isFetching && (isProgress || packet.kind === "fresh")) this.#owed.add(peer);
+        // A burst is announced once; a single statement after a pause is announced immediately.
+        if (now >= this.#announceAt) this.#announce(now, out);
         return isProgress ? "applied" : "ignored";
       }
     }
   }
 
   nextDeadline(): Millis | undefined {
-    return this.#compareAt;
+    const isOwing = this.#isChanged || this.#owed.size > 0;
+    if (!isOwing && this.#expectedUntil === undefined) return this.#compareAt;
+    const times = [this.#compareAt, this.#expectedUntil, isOwing ? this.#announceAt : undefined];
+    return Math.min(...times.filter((time) => time !== undefined)) as Millis;
   }
 
   onDeadline(now: Millis, wall: WallMillis, out: PolicyOutput): void {
+    if (now >= this.#announceAt) this.#announce(now, out);
+    if (now >= (this.#expectedUntil ?? now)) this.#expectedUntil = undefined;
     if (this.#compareAt === undefined || now < this.#compareAt) return;
     this.#compareAt = undefined;
     for (const { hash } of this.store.expire(wall)) out.persist(hash, undefined);
@@ -194,17 +239,51 @@ export class PolicyReplica {
     this.#compareAt = (now + COMPARE_INTERVAL_MS * share) as Millis;
   }
 
+  /** Puts changes in force, and then confirms them to the peers that sent them. */
+  #announce(now: Millis, out: PolicyOutput): void {
+    if (!this.#isChanged && this.#owed.size === 0) return;
+    if (this.#isChanged) out.changed();
+    for (const peer of this.#owed) this.#sendRoot(peer, out);
+    this.#isChanged = false;
+    this.#owed.clear();
+    const { size } = this.store;
+    if (size >= PACED_STATEMENTS_MIN)
+      this.#announceAt = (now + size * PACE_MS_PER_STATEMENT) as Millis;
+  }
+
+  /** All hashes. Objects come before deletions, which could fill the store of an older agent. */
+  #inventory(): string[] {
+    const hashes = [...this.store.hashes()];
+    const isDeletion = (hash: string) => this.store.find(hash)?.object === null;
+    return [...hashes.filter((hash) => !isDeletion(hash)), ...hashes.filter(isDeletion)];
+  }
+
   #onHave(peer: NodeId, theirs: readonly string[], now: Millis, out: PolicyOutput): void {
+    this.#wanted.set(peer, theirs.filter((hash) => !this.store.find(hash)).reverse());
+    this.#fetch(peer, now, out);
     const known = new Set(theirs);
-    const wanted = theirs.filter(
-      (hash) => this.store.find(hash) === undefined && !this.#refused.has(hash, now),
-    );
-    if (wanted.length > 0) {
-      const hashes = wanted.slice(0, WANTED_AT_A_TIME);
-      out.send(peer, encodePolicyPacket({ kind: "want", hashes }));
+    const lacking = this.#inventory().filter((hash) => !known.has(hash));
+    const complaint = this.#disagreements.note(peer, lacking, now);
+    if (complaint !== undefined) out.refused(complaint);
+    // A peer that takes no new objects must still learn of changes to those that it has.
+    const isUpdate = (hash: string) => this.store.find(hash)?.basis.some((each) => known.has(each));
+    const urgent = lacking.filter(isUpdate);
+    this.#sendPolicies(peer, [...urgent, ...lacking.filter((hash) => !isUpdate(hash))], out);
+  }
+
+  /** Requests the next statements that the peer has listed; false if none is left. */
+  #fetch(peer: NodeId, now: Millis, out: PolicyOutput): boolean {
+    const wanted = this.#wanted.get(peer) ?? [];
+    const hashes: string[] = [];
+    while (wanted.length > 0 && hashes.length < WANTED_AT_A_TIME) {
+      const hash = wanted.pop() as string;
+      if (this.store.find(hash) === undefined && !this.#refused.has(hash, now)) hashes.push(hash);
     }
-    const lacking = [...this.store.hashes()].filter((hash) => !known.has(hash));
-    this.#sendPolicies(peer, lacking, out);
+    // They stay listed until they arrive, because an answer may hold only some.
+    wanted.push(...hashes.toReversed());
+    if (hashes.length > 0) out.send(peer, encodePolicyPacket({ kind: "want", hashes }));
+    else this.#wanted.delete(peer);
+    return hashes.length > 0;
   }
 
   /** Returns false if there was nothing new. */
@@ -225,10 +304,12 @@ export class PolicyReplica {
       if (problem === undefined && typeof statement !== "string") {
         this.#put(statement, out);
         fresh.push(statement);
+        // The budget limits waste. What an operator has signed is needed, however much it is.
+        from.charge(-message.length);
         continue;
       }
-      from.charge(WASTE_COST_BYTES);
       if (problem === undefined || problem === OLD) continue;
+      from.charge(WASTE_COST_BYTES);
       if (typeof statement !== "string") this.#refuse(statement, problem, now);
       out.refused(problem);
     }
@@ -238,9 +319,9 @@ export class PolicyReplica {
   }
 
   #obstacle(statement: PolicyStatement, now: Millis, wall: WallMillis): string | undefined {
-    if (this.store.noveltyOf(statement) !== "new" || this.#refused.has(statement.hash, now)) {
-      return OLD;
-    }
+    const novelty = this.store.noveltyOf(statement);
+    if (novelty === "known" || novelty === "replaced") return OLD;
+    if (this.#refused.has(statement.hash, now)) return OLD;
     if (statement.acceptedAt > wall + CLOCK_TOLERANCE_MS) return "it was accepted in the future";
     return this.faultOf(statement);
   }
@@ -255,7 +336,7 @@ export class PolicyReplica {
     out.persist(statement.hash, statement.message);
     for (const { hash } of this.#obsolete(statement, replaced)) out.persist(hash, undefined);
     this.#documents = undefined;
-    out.changed();
+    this.#isChanged = true;
   }
 
   /** Of the replaced versions of an object, those that need not be kept. */
@@ -283,7 +364,7 @@ export class PolicyReplica {
   }
 
   #sendRoot(peer: NodeId, out: PolicyOutput): void {
-    out.send(peer, encodePolicyPacket({ kind: "root", root: this.store.root() }));
+    out.send(peer, encodePolicyPacket({ kind: "root", root: this.store.root(), isRoomy: true }));
   }
 
   /** Sends what fits into one packet; the receiver requests the rest. */

@@ -22,6 +22,31 @@ export class PolicyIndex {
   }
 }
 
+/**
+ * Returns a search for the documents that have a key. The status of every object asks with the same
+ * list of documents, so each list is grouped once. A group keeps the order of the list.
+ */
+export function groupedBy(
+  keysOf: (document: PolicyDocument) => readonly string[],
+): (documents: readonly PolicyDocument[], key: string) => readonly PolicyDocument[] {
+  const known = new WeakMap<readonly PolicyDocument[], Map<string, PolicyDocument[]>>();
+  return (documents, wanted) => {
+    let groups = known.get(documents);
+    if (groups === undefined) {
+      groups = new Map();
+      known.set(documents, groups);
+      for (const document of documents) {
+        for (const key of new Set(keysOf(document))) {
+          const group = groups.get(key) ?? [];
+          groups.set(key, group);
+          group.push(document);
+        }
+      }
+    }
+    return groups.get(wanted) ?? [];
+  };
+}
+
 /** The precedence of conflicting objects: by age, then by name. */
 export function compareAge(one: PolicyDocument, other: PolicyDocument): number {
   if (one.createdAt !== other.createdAt) return one.createdAt - other.createdAt;

@@ -106,6 +106,8 @@ export class CompiledRouting implements Routing {
   readonly externalHosts: ExternalHosts;
   readonly declarations: readonly ServiceDeclaration[];
   readonly #services = new Map<ServiceKey, ServiceRoutes>();
+  /** By backend. */
+  readonly #parents = new Map<ServiceKey, ServiceKey[]>();
   /** The HTTP/2 ports declared by Service objects. */
   readonly #declared = new Map<ServiceKey, readonly number[]>();
   /** The routes that this version supports, by document. */
@@ -133,6 +135,12 @@ export class CompiledRouting implements Routing {
       const namespace = service.slice(0, service.indexOf("/"));
       const routes = isSame ? known : new ServiceRoutes(namespace, attachments, random);
       this.#services.set(service, routes);
+      for (const backend of routes.backends) {
+        if (backend === service) continue;
+        const parents = this.#parents.get(backend) ?? [];
+        this.#parents.set(backend, parents);
+        parents.push(service);
+      }
     }
     this.declarations = declareServices(documents.filter(isService), this.#routes.values());
   }
@@ -144,8 +152,7 @@ export class CompiledRouting implements Routing {
 
   /** The other services whose routes may send requests to this one. */
   parentsOf(service: ServiceKey): readonly ServiceKey[] {
-    const others = [...this.#services.keys()].filter((parent) => parent !== service);
-    return others.filter((parent) => this.backendsOf(parent).includes(service));
+    return this.#parents.get(service) ?? [];
   }
 
   /** The services to which the routes of this one may send its requests. */

@@ -2,10 +2,25 @@
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { type Condition, dated } from "../documents/condition.ts";
+import { groupedBy } from "../documents/policy-index.ts";
 import { targetsOf } from "../documents/targets.ts";
 import { compareAge } from "./settings.ts";
 
 const CONTROLLER = "grapevine.dev/mesh";
+
+const rivalKey = ({ group, kind }: PolicyDocument, service: string) =>
+  `${group} ${kind} ${service}`;
+const rivalsAt = groupedBy((policy) =>
+  policy.kind === "ServicePolicy"
+    ? targetsOf(policy).map((service) => rivalKey(policy, service))
+    : [],
+);
+const oldest = new WeakMap<readonly PolicyDocument[], PolicyDocument | undefined>();
+
+function oldestOf(rivals: readonly PolicyDocument[]): PolicyDocument | undefined {
+  if (!oldest.has(rivals)) oldest.set(rivals, rivals.toSorted(compareAge)[0]);
+  return oldest.get(rivals);
+}
 
 /** Of several policies of one kind for a service, only the oldest applies. */
 export function attachedStatus(
@@ -13,14 +28,10 @@ export function attachedStatus(
   documents: readonly PolicyDocument[],
   isKnown: (service: ServiceKey) => boolean,
 ): Readonly<Record<string, unknown>> {
-  const rivals = documents.filter(
-    ({ group, kind }) => group === document.group && kind === document.kind,
-  );
   const ancestors = targetsOf(document).map((service) => {
-    const older = rivals
-      .filter((rival) => targetsOf(rival).includes(service))
-      .sort(compareAge)
-      .find((rival) => rival !== document && compareAge(rival, document) < 0);
+    const first = oldestOf(rivalsAt(documents, rivalKey(document, service)));
+    const older =
+      first && first !== document && compareAge(first, document) < 0 ? first : undefined;
     const name = service.slice(service.indexOf("/") + 1);
     return {
       ancestorRef: { group: "", kind: "Service", name },

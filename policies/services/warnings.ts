@@ -6,6 +6,7 @@ import type { ServiceKey } from "../../core/types.ts";
 import type { ServiceView } from "../../core/view.ts";
 import { isAccessPolicy } from "../access/access-table.ts";
 import type { Condition } from "../documents/condition.ts";
+import { groupedBy } from "../documents/policy-index.ts";
 import { targetsOf } from "../documents/targets.ts";
 import { isInjectedFault } from "../faults/injection.ts";
 import { isRateLimit } from "../limits/rate-limits.ts";
@@ -68,6 +69,10 @@ function tcpBackendWarning(
   return { type: "ResolvedRefs", status: "False", reason: "UnsupportedProtocol", message };
 }
 
+const routesTo = groupedBy((document) =>
+  isRoute(document) ? new Route(document).parents().map(({ service }) => service) : [],
+);
+
 /** A Fault may be limited to instances that do not exist. */
 function instanceWarnings(
   fault: PolicyDocument,
@@ -77,10 +82,9 @@ function instanceWarnings(
   const named = specOf(fault)["instances"];
   if (!Array.isArray(named)) return [];
   const targets = targetsOf(fault);
-  const routes = documents.filter(isRoute).map((document) => new Route(document));
-  const backends = routes
-    .filter((route) => route.parents().some(({ service }) => targets.includes(service)))
-    .flatMap((route) => backendsOf(route).map(({ service }) => service));
+  const backends = targets
+    .flatMap((target) => routesTo(documents, target))
+    .flatMap((route) => backendsOf(new Route(route)).map(({ service }) => service));
   const instances = [...targets, ...backends].flatMap((service) => find(service)?.instances ?? []);
   const ids = new Set(instances.map((instance) => (instance.registered ?? instance).id));
   const unknown = named.filter((id) => !ids.has(id));
@@ -130,21 +134,19 @@ function bypassWarning(
   return { type: "Protected", status: "False", reason: "BackendLessProtected", message };
 }
 
-const protecting = new WeakMap<readonly PolicyDocument[], readonly PolicyDocument[]>();
+/** By service, or by namespace for those without targets. */
+const protecting = groupedBy((policy) => {
+  const targets = isProtection(policy) ? targetsOf(policy) : undefined;
+  return targets?.length === 0 ? [policy.namespace] : (targets ?? []);
+});
 
 /** The enforced access policies and limits of a service. */
 function protectionOf(
   service: ServiceKey,
   documents: readonly PolicyDocument[],
 ): readonly PolicyDocument[] {
-  // The status of every route asks, with the same documents.
-  const all = protecting.get(documents) ?? documents.filter(isProtection);
-  protecting.set(documents, all);
-  return all.filter((policy) => {
-    if (!service.startsWith(`${policy.namespace}/`)) return false;
-    const targets = targetsOf(policy);
-    return targets.length === 0 || targets.includes(service);
-  });
+  const namespace = service.slice(0, service.indexOf("/"));
+  return [...protecting(documents, namespace), ...protecting(documents, service)];
 }
 
 function isProtection(document: PolicyDocument): boolean {

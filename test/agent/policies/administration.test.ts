@@ -34,3 +34,13 @@ it("lets requests be served while it signs many objects", async () => {
   expect(turns).toBeGreaterThan(5);
   close();
 });
+
+it("refuses a whole batch that would exceed the limit", async () => {
+  const { node, close } = createFakeNode();
+  const objects = Array.from({ length: 8_193 }, (_, at) => {
+    return { apiVersion: "v1", kind: "Namespace", metadata: { name: `team-${at}` } };
+  });
+  await expect(node.policies.apply(objects)).rejects.toThrow("8193, and the limit is 8192");
+  expect(node.policies.list()).toEqual([]);
+  close();
+});

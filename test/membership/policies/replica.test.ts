@@ -3,6 +3,8 @@ import { describe, expect, it } from "vitest";
 import type { PolicyKey, PolicyObject } from "../../../core/policy.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type { Millis, NodeId, WallMillis } from "../../../core/types.ts";
+import { encodePolicyPacket } from "../../../membership/policies/packets.ts";
+import { excessOf } from "../../../membership/policies/policy-limits.ts";
 import { PolicyStore } from "../../../membership/policies/policy-store.ts";
 import { type PolicyOutput, PolicyReplica } from "../../../membership/policies/replica.ts";
 import {
@@ -25,6 +27,7 @@ class Host {
   readonly refused: string[] = [];
   readonly kept = new Map<string, Uint8Array>();
   readonly out: PolicyOutput;
+  changes = 0;
 
   constructor(name: string, mayDecide = true) {
     this.id = nodeId(name);
@@ -42,7 +45,9 @@ class Host {
         if (message === undefined) this.kept.delete(hash);
         else this.kept.set(hash, message);
       },
-      changed: () => {},
+      changed: () => {
+        this.changes += 1;
+      },
       refused: (reason) => this.refused.push(reason),
     };
   }
@@ -67,8 +72,9 @@ function version(
   previous: readonly PolicyStatement[],
   object: PolicyObject | null,
   wall: WallMillis,
+  name = KEY.name,
 ): PolicyStatement {
-  const draft = nextVersion(previous, KEY, object, wall);
+  const draft = nextVersion(previous, { ...KEY, name }, object, wall);
   if (draft === undefined) throw new Error("nothing to change");
   const signer = fakeSigner(host.id);
   const none = new Uint8Array();
@@ -300,5 +306,95 @@ describe("versions of one object", () => {
     expect(a.replica.store.expire((80 * DAY_MS) as WallMillis)).toHaveLength(0);
     expect(a.replica.store.expire((100 * DAY_MS) as WallMillis)).toHaveLength(1);
     expect(a.replica.store.size).toBe(0);
+  });
+});
+
+describe("many policies", () => {
+  const NOW = 0 as Millis;
+  const WALL = 1 as WallMillis;
+  const create = (host: Host, name: string) => version(host, [], { v: 1 }, WALL, name);
+
+  /** Fills the store with copies of one statement, which nobody verifies there. */
+  function fill({ replica }: Host, count: number, object: PolicyObject | null): void {
+    const model = create(new Host("z"), "model");
+    for (let at = 0; at < count; at += 1) {
+      replica.store.put({ ...model, name: `p${at}`, hash: `${at}`.padStart(32, "0"), object });
+    }
+  }
+
+  it("leave room for new ones once they are deleted", () => {
+    const host = new Host("a");
+    fill(host, 8_192, null);
+    expect(host.replica.excessOf([create(host, "new")])).toBeUndefined();
+    host.edit({ v: 1 });
+    expect(host.current).toEqual([1]);
+  });
+
+  it("are refused as a batch that would exceed the limit, but may still change", () => {
+    const host = new Host("a");
+    fill(host, 8_191, { v: 0 });
+    const [one, other] = [create(host, "one"), create(host, "other")];
+    expect(host.replica.excessOf([one])).toBeUndefined();
+    expect(host.replica.excessOf([one, other])?.message).toContain("8193, and the limit is 8192");
+    const deletion = { ...one, name: "p0", object: null };
+    expect(host.replica.excessOf([one, other, deletion])).toBeUndefined();
+  });
+
+  it("converge if two agents reach the limit at once", () => {
+    const [a, b] = [new Host("a"), new Host("b")];
+    for (const host of [a, b]) fill(host, 8_191, { v: 0 });
+    for (const host of [a, b])
+      host.replica.accept([create(host, `of-${host.id.toLowerCase()}`)], NOW, host.out);
+    connect([a, b]);
+    settle([a, b]);
+    expect([a, b].map(({ replica }) => replica.documents().length)).toEqual([8_193, 8_193]);
+    expect(a.replica.excessOf([create(a, "p1")])).toBeUndefined();
+  });
+
+  it("get no new name while an older agent has no room for it, or deletions abound", () => {
+    const [host, older] = [new Host("a"), nodeId("b")];
+    fill(host, 8_192, null);
+    host.replica.onPeerUp(older, NOW, host.out);
+    const root = encodePolicyPacket({ kind: "root", root: "0".repeat(32), isRoomy: false });
+    host.replica.onPacket(older, root, NOW, WALL, host.out);
+    expect(host.replica.excessOf([create(host, "new")])?.agents).toEqual([older]);
+    expect(host.replica.excessOf([create(host, "p1")])).toBeUndefined();
+    const after = { objects: 1, names: 49_153, bytes: 0 };
+    expect(excessOf({ ...after, names: 49_152 }, after, [])?.message).toContain("reuse the names");
+  });
+
+  it("that a peer does not take are reported", () => {
+    const [a, b] = [new Host("a"), new Host("b")];
+    a.edit({ v: 1 });
+    connect([a, b]);
+    const have = encodePolicyPacket({ kind: "have", hashes: [] });
+    for (const now of [0, 20_000, 40_000, 60_000]) {
+      a.replica.onPacket(b.id, have, now as Millis, WALL, a.out);
+    }
+    expect(a.refused).toEqual([expect.stringContaining(`agent ${b.id} does not take 1 of`)]);
+  });
+
+  it("are fetched and put in force in a few steps, for which a starting agent waits", () => {
+    const [a, b] = [new Host("a"), new Host("b")];
+    const many = Array.from({ length: 400 }, (_, at) =>
+      version(a, [], { v: "x".repeat(5_000) }, WALL, `p${at}`),
+    );
+    a.replica.accept(many, NOW, a.out);
+    connect([a, b]);
+    for (let now = 0; b.replica.store.size < many.length || b.replica.isCatchingUp; now += 1) {
+      for (const [from, to] of [
+        [a, b],
+        [b, a],
+      ] as const) {
+        for (const { packet } of from.sent.splice(0)) {
+          to.replica.onPacket(from.id, packet, now as Millis, WALL, to.out);
+        }
+      }
+      const { size } = b.replica.store;
+      if (size > 0 && size < many.length) expect(b.replica.isCatchingUp).toBe(true);
+      b.replica.onDeadline(now as Millis, WALL, b.out);
+      expect(now).toBeLessThan(100);
+    }
+    expect(b.changes).toBeLessThan(14);
   });
 });

@@ -1,0 +1,94 @@
+/**
+ * The CPU time of real agents for many policies and instances, which must grow in proportion to their
+ * number. `--only` takes `instances` or a shape of policies.ts (default: routes and instances);
+ * `--nodes` is the larger number of policies.
+ */
+import { type AgentProcess, eventually, Fleet } from "../../test/integration/fleet.ts";
+import type { BenchOptions, Outcome } from "../harness/bench.ts";
+import { cpuMicros } from "../harness/processes.ts";
+import { Measurements } from "../harness/report.ts";
+import { SHAPES } from "./policies.ts";
+
+const POLICIES = 8_000;
+const INSTANCES = [100, 1_000];
+const SPREAD_MS_MAX = 120_000;
+
+type Note = (what: string, ms: number) => void;
+
+async function cpuMs(agent: AgentProcess, work: () => Promise<unknown>): Promise<number> {
+  const before = cpuMicros([agent.pid]);
+  await work();
+  return (cpuMicros([agent.pid]) - before) / 1_000;
+}
+
+async function change(fleet: Fleet, agent: AgentProcess, method: string, objects: object[]) {
+  const answer = await fleet.api(agent, method, "/v1/policies", { objects });
+  const { changes } = answer as { readonly changes?: readonly unknown[] };
+  if (changes?.length !== objects.length) throw new Error(JSON.stringify(answer).slice(0, 500));
+}
+
+async function measurePolicies(objects: object[], note: Note): Promise<void> {
+  await using fleet = new Fleet();
+  const first = await fleet.agent("a");
+  note("apply", await cpuMs(first, () => change(fleet, first, "PUT", objects)));
+  note("list", await cpuMs(first, () => fleet.api(first, "GET", "/v1/policies")));
+  first.child.kill("SIGTERM");
+  await first.exited;
+  const a = await fleet.agent("a");
+  note("start", cpuMicros([a.pid]) / 1_000);
+  note("start, by the clock", a.readyMs);
+  const b = await fleet.agent("b", { join: a.bind });
+  const { kind, metadata } = objects.at(-1) as { kind: string; metadata: { name: string } };
+  const { apiVersion } = objects.at(-1) as { apiVersion: string };
+  const group = apiVersion.includes("/") ? apiVersion.split("/")[0] : "";
+  const last = `/v1/policies/versions?group=${group}&kind=${kind}&namespace=default&name=${metadata.name}`;
+  const versions = () => fleet.api(b, "GET", last) as Promise<unknown[]>;
+  await eventually("the policies arrive", SPREAD_MS_MAX, versions, ({ length }) => length > 0);
+  note("start of a new agent, until it has them", cpuMicros([b.pid]) / 1_000);
+  const [former] = await versions();
+  const atPeer = await cpuMs(b, async () => {
+    note("delete", await cpuMs(a, () => change(fleet, a, "DELETE", objects)));
+    await eventually("the deletions arrive", SPREAD_MS_MAX, versions, ([now]) => now !== former);
+  });
+  note("delete, at a peer", atPeer);
+}
+
+async function measureInstances(count: number, note: Note): Promise<void> {
+  await using fleet = new Fleet();
+  const agent = await fleet.agent("a");
+  const register = async () => {
+    for (let at = 0; at < count; at += 1) {
+      const body = { ports: [{ port: 10_000 + at }] };
+      const path = `/v1/services/default/s${at % 50}/i${at}`;
+      const answer = JSON.stringify(await fleet.api(agent, "PUT", path, body));
+      if (!answer.includes(`"id":"i${at}"`)) throw new Error(answer);
+    }
+  };
+  note("register one by one", await cpuMs(agent, register));
+}
+
+export async function run({ only, nodes = POLICIES, progress }: BenchOptions): Promise<Outcome> {
+  const measurements = new Measurements();
+  const noteFor = (part: string, count: number): Note => {
+    return (what, ms) => {
+      progress(`${count} ${part}, ${what}: ${ms.toFixed(0)} ms`);
+      measurements.add(`${count}`, { case: `${part}: ${what}`, unit: "ms", better: "lower" }, ms);
+    };
+  };
+  for (const part of only === undefined ? ["routes", "instances"] : [only]) {
+    if (part === "instances") {
+      for (const count of INSTANCES) await measureInstances(count, noteFor(part, count));
+      continue;
+    }
+    const shape = SHAPES[part];
+    if (shape === undefined) {
+      throw new Error(`--only takes instances, ${Object.keys(SHAPES).join(", ")}`);
+    }
+    for (const count of [Math.ceil(nodes / 8), nodes]) {
+      const objects = Array.from({ length: count }, (_, at) => shape(at));
+      await measurePolicies(objects, noteFor(part, count));
+    }
+  }
+  const notes = ["CPU time of one agent's process, unless the case says otherwise"];
+  return { rows: measurements.rows(), skipped: [], versions: {}, notes };
+}
