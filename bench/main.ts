@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- NAME [--json] [--rounds N] [--seconds S] [--only PART] [--nodes N]`: runs one
+ * `npm run bench -- NAME [--json] [--rounds N] [--seconds S] [--minutes M] [--only PART] [--nodes N]`: runs one
  * benchmark and prints the results. With --json, standard output is a single JSON value; progress
  * goes to standard error. A benchmark documents the parts that it can measure separately.
  */
@@ -36,10 +36,11 @@ const BENCHES: Readonly<Record<string, () => Promise<Bench>>> = {
   dashboard: () => import("./dashboard/bench.ts"),
   overload: () => import("./overload/bench.ts"),
   sizes: () => import("./sizes/bench.ts"),
+  soak: () => import("./soak/bench.ts"),
   footprint: () => import("./footprint/bench.ts"),
 };
 
-const USAGE = `usage: npm run bench -- NAME [--json] [--rounds N] [--seconds S] [--only PART] [--nodes N]
+const USAGE = `usage: npm run bench -- NAME [--json] [--rounds N] [--seconds S] [--minutes M] [--only PART] [--nodes N]
 NAME is one of: ${Object.keys(BENCHES).join(", ")}
 `;
 
@@ -57,6 +58,7 @@ function readArguments() {
       json: { type: "boolean", default: false },
       rounds: { type: "string" },
       seconds: { type: "string" },
+      minutes: { type: "string" },
       only: { type: "string" },
       nodes: { type: "string" },
     },
@@ -72,6 +74,7 @@ function readArguments() {
     json: values.json,
     rounds: rounds === undefined ? undefined : Math.ceil(rounds),
     seconds: positive(values.seconds, "--seconds"),
+    minutes: positive(values.minutes, "--minutes"),
     only: values.only,
     nodes: nodes === undefined ? undefined : Math.ceil(nodes),
   };
@@ -91,8 +94,8 @@ async function main(): Promise<number> {
   const removeCommand = await bundleCommand();
   // Later, because it decides then which agents to run.
   const { run } = await wanted.load();
-  const { rounds, seconds, only, nodes } = wanted;
-  const options: BenchOptions = { rounds, seconds, only, nodes, progress };
+  const { rounds, seconds, minutes, only, nodes } = wanted;
+  const options: BenchOptions = { rounds, seconds, minutes, only, nodes, progress };
   const { versions, ...findings } = await run(options).finally(removeCommand);
   const report: Report = { bench: wanted.name, machine: { ...machine, versions }, ...findings };
   process.stdout.write(wanted.json ? `${JSON.stringify(report)}\n` : formatReport(report));

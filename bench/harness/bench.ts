@@ -6,6 +6,8 @@ export interface BenchOptions {
   readonly rounds: number | undefined;
   /** Duration of one measurement. */
   readonly seconds: number | undefined;
+  /** Duration of the whole run, for benchmarks that watch something over time. */
+  readonly minutes?: number | undefined;
   /** The only part to measure; undefined for all. */
   readonly only: string | undefined;
   /** Size of the subject, for benchmarks that have one. */

@@ -3,14 +3,18 @@
  * number. `--only` takes `instances` or a shape of policies.ts (default: routes and instances);
  * `--nodes` is the larger number of policies.
  */
+import type { PolicyObject } from "../../core/policy.ts";
+import { keyOfObject } from "../../policies/documents/kinds.ts";
 import { type AgentProcess, eventually, Fleet } from "../../test/integration/fleet.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
+import { callApi } from "../harness/local-api.ts";
 import { cpuMicros } from "../harness/processes.ts";
 import { Measurements } from "../harness/report.ts";
 import { SHAPES } from "./policies.ts";
 
 const POLICIES = 8_000;
 const INSTANCES = [100, 1_000];
+const SAMPLED = 100;
 const SPREAD_MS_MAX = 120_000;
 
 type Note = (what: string, ms: number) => void;
@@ -21,34 +25,46 @@ async function cpuMs(agent: AgentProcess, work: () => Promise<unknown>): Promise
   return (cpuMicros([agent.pid]) - before) / 1_000;
 }
 
-async function change(fleet: Fleet, agent: AgentProcess, method: string, objects: object[]) {
-  const answer = await fleet.api(agent, method, "/v1/policies", { objects });
-  const { changes } = answer as { readonly changes?: readonly unknown[] };
-  if (changes?.length !== objects.length) throw new Error(JSON.stringify(answer).slice(0, 500));
+const change = (agent: AgentProcess, method: string, objects: object[]) =>
+  callApi(agent, method, "/v1/policies", { objects });
+
+function versionsPath(object: PolicyObject): string {
+  const { group, kind, namespace, name } = keyOfObject(object, "default");
+  return `/v1/policies/versions?${new URLSearchParams({ group, kind, namespace, name })}`;
 }
 
-async function measurePolicies(objects: object[], note: Note): Promise<void> {
+async function measurePolicies(objects: PolicyObject[], note: Note): Promise<void> {
   await using fleet = new Fleet();
   const first = await fleet.agent("a");
-  note("apply", await cpuMs(first, () => change(fleet, first, "PUT", objects)));
-  note("list", await cpuMs(first, () => fleet.api(first, "GET", "/v1/policies")));
+  note("apply", await cpuMs(first, () => change(first, "PUT", objects)));
+  note("list", await cpuMs(first, () => callApi(first, "GET", "/v1/policies")));
   first.child.kill("SIGTERM");
   await first.exited;
   const a = await fleet.agent("a");
   note("start", cpuMicros([a.pid]) / 1_000);
   note("start, by the clock", a.readyMs);
   const b = await fleet.agent("b", { join: a.bind });
-  const { kind, metadata } = objects.at(-1) as { kind: string; metadata: { name: string } };
-  const { apiVersion } = objects.at(-1) as { apiVersion: string };
-  const group = apiVersion.includes("/") ? apiVersion.split("/")[0] : "";
-  const last = `/v1/policies/versions?group=${group}&kind=${kind}&namespace=default&name=${metadata.name}`;
-  const versions = () => fleet.api(b, "GET", last) as Promise<unknown[]>;
-  await eventually("the policies arrive", SPREAD_MS_MAX, versions, ({ length }) => length > 0);
+  const versionsOf = (agent: AgentProcess, path: string) =>
+    callApi(agent, "GET", path).then(String);
+  // They arrive in any order, so a sample stands for all. Listing them would cost more than receiving.
+  const step = Math.ceil(objects.length / SAMPLED);
+  const sample = objects.filter((_, at) => at % step === 0).map(versionsPath);
+  const arrival = async () => {
+    for (const path of sample) {
+      const wanted = await versionsOf(a, path);
+      await eventually(
+        path,
+        SPREAD_MS_MAX,
+        () => versionsOf(b, path),
+        (has) => has === wanted,
+      );
+    }
+  };
+  await arrival();
   note("start of a new agent, until it has them", cpuMicros([b.pid]) / 1_000);
-  const [former] = await versions();
   const atPeer = await cpuMs(b, async () => {
-    note("delete", await cpuMs(a, () => change(fleet, a, "DELETE", objects)));
-    await eventually("the deletions arrive", SPREAD_MS_MAX, versions, ([now]) => now !== former);
+    note("delete", await cpuMs(a, () => change(a, "DELETE", objects)));
+    await arrival();
   });
   note("delete, at a peer", atPeer);
 }
@@ -60,8 +76,7 @@ async function measureInstances(count: number, note: Note): Promise<void> {
     for (let at = 0; at < count; at += 1) {
       const body = { ports: [{ port: 10_000 + at }] };
       const path = `/v1/services/default/s${at % 50}/i${at}`;
-      const answer = JSON.stringify(await fleet.api(agent, "PUT", path, body));
-      if (!answer.includes(`"id":"i${at}"`)) throw new Error(answer);
+      await callApi(agent, "PUT", path, body);
     }
   };
   note("register one by one", await cpuMs(agent, register));

@@ -1,0 +1,108 @@
+/**
+ * The memory of two agents while instances, policies and other agents come and go under requests. It
+ * must be flat once the buffers are full. `--minutes` sets the duration; `--only fast` churns ten
+ * times as fast. If SNAPSHOTS names a directory, heap snapshots of the middle and the end go there;
+ * writing them raises the RSS.
+ */
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type AgentProcess, Fleet } from "../../test/integration/fleet.ts";
+import { INSPECTED, Inspector } from "../../test/integration/inspector.ts";
+import type { BenchOptions, Outcome } from "../harness/bench.ts";
+import { residentBytes } from "../harness/processes.ts";
+import { Measurements } from "../harness/report.ts";
+import { Churn } from "./churn.ts";
+
+const DEFAULT_MINUTES = 40;
+const SAMPLES = 20;
+const FAST = 10;
+const PAUSES_MS = { request: 40, replaceInstance: 500, replacePolicy: 1_000, replaceAgent: 30_000 };
+const KINDS = ["heap after GC", "buffers after GC", "RSS"] as const;
+
+interface Sample {
+  readonly minute: number;
+  /** In the order of KINDS. */
+  readonly megabytes: readonly number[];
+}
+
+async function measure(agent: AgentProcess, snapshot: string | undefined): Promise<number[]> {
+  using inspector = await Inspector.attach(agent);
+  await inspector.send("HeapProfiler.collectGarbage");
+  const expression = "process.memoryUsage()";
+  const { result } = (await inspector.send("Runtime.evaluate", {
+    expression,
+    returnByValue: true,
+  })) as {
+    readonly result: { readonly value: NodeJS.MemoryUsage };
+  };
+  const bytes = [result.value.heapUsed, result.value.arrayBuffers, residentBytes([agent.pid])];
+  if (snapshot !== undefined) {
+    await inspector.run(
+      `process.getBuiltinModule("v8").writeHeapSnapshot(${JSON.stringify(snapshot)})`,
+    );
+  }
+  return bytes.map((each) => each / 1e6);
+}
+
+/** By least squares, in megabytes per minute. */
+function slopeOf(samples: readonly Sample[], kind: number): number {
+  const middle = samples.reduce((sum, { minute }) => sum + minute, 0) / samples.length;
+  let [covariance, variance] = [0, 0];
+  for (const { minute, megabytes } of samples) {
+    covariance += (minute - middle) * (megabytes[kind] ?? 0);
+    variance += (minute - middle) ** 2;
+  }
+  return covariance / variance;
+}
+
+async function watch(agent: AgentProcess, options: BenchOptions): Promise<Sample[]> {
+  const { minutes = DEFAULT_MINUTES, progress } = options;
+  const startedAt = performance.now();
+  const folder = process.env["SNAPSHOTS"];
+  const samples: Sample[] = [];
+  for (let at = 1; at <= SAMPLES; at += 1) {
+    await sleep(Math.max(0, startedAt + (at * minutes * 60_000) / SAMPLES - performance.now()));
+    const minute = (performance.now() - startedAt) / 60_000;
+    const isKept = folder !== undefined && at % (SAMPLES / 2) === 0;
+    const snapshot = isKept ? join(folder, `${agent.name}-${at}.heapsnapshot`) : undefined;
+    const megabytes = await measure(agent, snapshot);
+    samples.push({ minute, megabytes });
+    const figures = KINDS.map((kind, next) => `${kind} ${megabytes[next]?.toFixed(1)} MB`);
+    progress(`${minute.toFixed(1)} min, ${agent.name}: ${figures.join(", ")}`);
+  }
+  return samples;
+}
+
+export async function run(options: BenchOptions): Promise<Outcome> {
+  if (![undefined, "fast"].includes(options.only)) throw new Error("--only takes fast");
+  await using fleet = new Fleet();
+  const a = await fleet.agent("a", { env: INSPECTED });
+  const b = await fleet.agent("b", { env: INSPECTED, join: a.bind });
+  const churn = new Churn(fleet, [a, b], await fleet.server((_, response) => response.end("ok")));
+  const over = new AbortController();
+  const churning = Object.entries(PAUSES_MS).map(async ([step, pauseMs]) => {
+    while (!over.signal.aborted) {
+      await churn[step as keyof typeof PAUSES_MS]();
+      const ms = options.only === "fast" ? pauseMs / FAST : pauseMs;
+      await sleep(ms, undefined, { signal: over.signal }).catch(() => {});
+    }
+  });
+  const watching = Promise.all([a, b].map((agent) => watch(agent, options)));
+  const [series] = await Promise.all([watching.finally(() => over.abort()), ...churning]);
+  const measurements = new Measurements();
+  for (const [at, samples] of series.entries()) {
+    for (const [kind, name] of KINDS.entries()) {
+      const add = (what: string, unit: string, value: number) =>
+        measurements.add(
+          at === 0 ? "a" : "b",
+          { case: `${name}, ${what}`, unit, better: "lower" },
+          value,
+        );
+      add("at the end", "MB", samples.at(-1)?.megabytes[kind] ?? 0);
+      add("slope of the second half", "MB/min", slopeOf(samples.slice(SAMPLES / 2), kind));
+    }
+  }
+  const counts = Object.entries(churn.counts).map(([what, count]) => `${count} ${what}`);
+  const notes = [counts.join(", "), "heap and buffers are those of the main thread"];
+  return { rows: measurements.rows(), skipped: [], versions: {}, notes };
+}
