@@ -7,7 +7,8 @@
  *
  * Nodes are immutable: a change creates new ones along its path and shares the others. Each node
  * remembers the last change applied to it, so that trees which start out shared and receive the
- * same statements stay shared, as those of ten thousand simulated nodes do.
+ * same statements stay shared, as those of ten thousand simulated nodes do. This links each
+ * version to the next, from the empty tree on, so a tree that was never forked soon stops doing it.
  */
 import { hash32 } from "../../core/hash.ts";
 import { fromHex, sha256 } from "../../core/trust/sha256.ts";
@@ -31,6 +32,8 @@ export interface TreeItem extends StatementOrder {
 interface Change {
   readonly statement: Statement;
   readonly isRemoval: boolean;
+  /** Whether nodes keep the result for other trees. */
+  readonly isShared: boolean;
 }
 
 interface TreeNode {
@@ -44,6 +47,7 @@ interface TreeNode {
   collect(into: OwnerRecord[]): void;
 }
 
+const SHARED_CHANGES = 64;
 const EMPTY = new Uint8Array(FINGERPRINT_BYTES);
 const EMPTY_BLOCK = new Uint8Array(BLOCK_BYTES);
 
@@ -88,7 +92,7 @@ class Leaf implements TreeNode {
     const last = this.#last;
     if (last !== undefined && isSameChange(last.change, change)) return last.result;
     const result = this.#changed(change);
-    this.#last = { change, result };
+    if (change.isShared) this.#last = { change, result };
     return result;
   }
 
@@ -166,7 +170,7 @@ class Inner implements TreeNode {
     const last = this.#last;
     if (last !== undefined && last.child === child && last.index === index) return last.result;
     const result = new Inner(this.#level, this.#children.with(index, child));
-    this.#last = { child, index, result };
+    if (change.isShared) this.#last = { child, index, result };
     return result;
   }
 
@@ -180,6 +184,8 @@ const EMPTY_TREE = EMPTY_TREES[0] as Inner;
 
 export class FingerprintTree {
   #root: Inner;
+  /** How many more changes are kept for other trees. */
+  #sharedChanges = SHARED_CHANGES;
 
   constructor(root: Inner = EMPTY_TREE) {
     this.#root = root;
@@ -187,7 +193,9 @@ export class FingerprintTree {
 
   /** An independent tree with the same content, which the two share. */
   fork(): FingerprintTree {
-    return new FingerprintTree(this.#root);
+    const other = new FingerprintTree(this.#root);
+    this.#sharedChanges = other.#sharedChanges = Number.POSITIVE_INFINITY;
+    return other;
   }
 
   /** Number of statements. */
@@ -215,12 +223,18 @@ export class FingerprintTree {
 
   /** Stores a statement, replacing the previous one of the same owner and part. */
   put(statement: Statement): void {
-    this.#root = this.#root.with({ statement, isRemoval: false }, leafOf(statement.owner));
+    this.#change(statement, false);
   }
 
   remove(statement: Statement): void {
     if (this.get(statement.owner)?.part(statement.part) === undefined) return;
-    this.#root = this.#root.with({ statement, isRemoval: true }, leafOf(statement.owner));
+    this.#change(statement, true);
+  }
+
+  #change(statement: Statement, isRemoval: boolean): void {
+    const isShared = this.#sharedChanges > 0;
+    if (isShared) this.#sharedChanges -= 1;
+    this.#root = this.#root.with({ statement, isRemoval, isShared }, leafOf(statement.owner));
   }
 
   root(): Uint8Array {
