@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { defineConfig } from "vitest/config";
 
 // Unit tests run in parallel on both cores. Integration tests start whole agents: those that wait for
@@ -108,7 +109,9 @@ export default defineConfig({
         test: {
           name: "compatibility",
           include: ["test/compatibility/**/*.test.ts"],
-          globalSetup: [...PACKAGED, "test/compatibility/build/main.ts"],
+          globalSetup: [...PACKAGED, "test/compatibility/setup/main.ts"],
+          // Releases run from their sources, and stripping the types takes most of a start.
+          env: { NODE_COMPILE_CACHE: resolve("build/releases/compile-cache") },
           pool: "forks",
           maxWorkers: 2,
           testTimeout: 180_000,

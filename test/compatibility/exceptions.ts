@@ -1,0 +1,14 @@
+/**
+ * Every known difference that breaks a program written against a release. exceptions.test.ts shows that
+ * each is real, and fails once one has gone, so that it is removed here.
+ */
+
+/** Deliberate. docs/upgrading.md says what to do about each. */
+export const EXCEPTIONS = {
+  "link protocol 1 is retired": "agents older than bb759c6a are upgraded all at once",
+  "createNode rejects while no seed answers": "starting alone lost writes; see mayStartAlone",
+  "new Unix sockets under --socket-group need --socket-targets": "the group could reach any socket",
+} as const;
+
+/** Defects that are not fixed yet. */
+export const EXPECTED_FAILURES: readonly string[] = ["a forward takes any Host and Origin"];
