@@ -114,6 +114,8 @@ export default defineConfig({
           env: { NODE_COMPILE_CACHE: resolve("build/releases/compile-cache") },
           pool: "forks",
           maxWorkers: 2,
+          // More agents that start at once would take too long on a busy machine.
+          maxConcurrency: 2,
           testTimeout: 180_000,
           hookTimeout: 180_000,
           sequence: { groupOrder: 6 },
