@@ -99,8 +99,8 @@ describe.runIf(process.platform === "linux" && !isMissing("curl"))("a relay", ()
     using relay = await openRelay(proxy, () => {}, company);
     const curl = async (url: string) =>
       (await promisify(execFile)("curl", ["-s", "-x", relay.url, url])).stdout.trim();
-    expect(await curl("http://far.invalid/")).toBe(
-      `http://far.invalid/ Basic ${btoa("me:p@ss")} 0`,
+    expect(await curl("http://127.0.0.9:1/")).toBe(
+      `http://127.0.0.9:1/ Basic ${btoa("me:p@ss")} 0`,
     );
     expect(await curl("http://one.mesh/")).toMatch(IDENTITY);
   });

@@ -233,7 +233,8 @@ describe("responses", () => {
 describe("requests", () => {
   it("that reach no server certainly did not run", async () => {
     rig.targets.set("default/none", { unix: "/nonexistent/socket" });
-    rig.targets.set("default/name", { host: "does-not-exist.invalid", port: 80 });
+    // The label is too long for a DNS query, so no server is asked.
+    rig.targets.set("default/name", { host: `${"x".repeat(64)}.invalid`, port: 80 });
     rig.targets.set("default/port", { host: "127.0.0.1", port: 99_999 });
     for (const name of ["none", "name", "port"]) {
       expect((await ask(name)).error).toMatchObject({ short: "upstream_refused", executed: "no" });
