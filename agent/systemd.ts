@@ -31,15 +31,12 @@ export function refuseInheritedProxy(env: NodeJS.ProcessEnv, pid: number): void 
   );
 }
 
-/**
- * For an agent with data threads: only one thread could use the inherited listener, and it would be lost if that
- * thread crashed.
- */
+/** For an agent with data threads that cannot give each of them a copy of the inherited listener. */
 export function unsharable(): GrapevineError {
   return new GrapevineError(
     "config_invalid",
-    "dataThreads cannot serve the proxy on a socket of systemd; run `systemctl disable --now " +
-      "grapevine.socket`, or set dataThreads: 0",
+    "dataThreads need the package koffi to share a socket of systemd; install it, run " +
+      "`systemctl disable --now grapevine.socket`, or set dataThreads: 0",
   );
 }
 

@@ -3,6 +3,7 @@
  * changes nothing: it creates no directory, leaves no port open, and does not appear as a member to
  * the seeds it tests. It can run while the agent itself is running.
  */
+
 import { lookup } from "node:dns/promises";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
@@ -13,6 +14,7 @@ import type { CloseReason } from "../../core/seams.ts";
 import { formatHostPort, parseHostPort } from "../../transport/addresses.ts";
 import { createControlTransport } from "../../transport/control/control-transport.ts";
 import { DnsServer } from "../../transport/dns/dns-server.ts";
+import { canDuplicateDescriptors } from "../../transport/duplicate-descriptor.ts";
 import { KeyVerifier } from "../../transport/identity/signing.ts";
 import { checkDataDir, dataDirHolder } from "../../transport/storage/data-dir.ts";
 import { checkFolder } from "../../transport/storage/make-folder.ts";
@@ -97,7 +99,7 @@ function configPath({ source: { flags, env, folder } }: AgentConfig): string {
 
 /** The agent refuses to start if systemd passes it a listener at another address. */
 function compareProxy({ httpProxy: proxy, dataThreads }: AgentConfig, inherited: string): void {
-  if (dataThreads !== "auto" && dataThreads > 0) throw unsharable();
+  if (dataThreads !== "auto" && dataThreads > 0 && !canDuplicateDescriptors()) throw unsharable();
   const own = proxy === undefined ? "off" : formatHostPort(proxy.host, proxy.port);
   if (own === inherited) return;
   throw new GrapevineError(

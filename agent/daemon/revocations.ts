@@ -1,7 +1,9 @@
 /** Accepts lists of revoked certificates from operators, and enforces those that are in force in the mesh. */
+
 import { GrapevineError } from "../../core/errors.ts";
 import { readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { Trust } from "../identity/trust.ts";
+import { Retry } from "../retry.ts";
 import type { AgentParts, EarlyParts } from "./parts.ts";
 
 /** Resolves with false if the list is not newer than the one in force. Rejects with `forbidden` or `storage_failed`. */
@@ -26,6 +28,8 @@ export function enforceRevocations(parts: EarlyParts): void {
   events.publish("certificates.revoked", { detail: String(count) });
   keep(parts).catch((error: unknown) => {
     log.component("storage").error({ error }, "cannot store which certificates were revoked");
+    // Otherwise, a restart would readmit the revoked members.
+    new Retry(() => keep(parts)).after(true);
   });
 }
 

@@ -3,11 +3,13 @@
  * forward may be created before its service exists: its listener speaks HTTP, and is replaced if
  * the service turns out to use another protocol.
  */
+
 import { GrapevineError } from "../../core/errors.ts";
 import type { ServiceKey, ServiceProtocol } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
 import { parseHostPort } from "../../transport/addresses.ts";
 import type { AgentState } from "../../transport/storage/contract.ts";
+import { Retry } from "../retry.ts";
 import { Sequencer } from "../sequencer.ts";
 import type { Forward, OpenServiceListener, ServiceListener } from "./service-listener.ts";
 
@@ -38,23 +40,30 @@ export class Forwards {
   readonly #open = new Map<string, Open>();
   /** Changes wait for the disk, and each depends on those before it. */
   readonly #sequencer = new Sequencer();
+  readonly #retry = new Retry(() => this.restore());
+  #isClosed = false;
 
   constructor(options: ForwardsOptions) {
     this.#options = options;
   }
 
-  /** Opens the stored forwards; returns those that failed, and why. */
-  async restore(): Promise<readonly string[]> {
-    const problems: string[] = [];
-    for (const { key, document } of this.#options.state.forwards()) {
-      const { service, port, protocol } = document as StoredForward;
-      try {
-        await this.#listen({ service, port: port ?? undefined, listen: key }, protocol);
-      } catch (error) {
-        problems.push(`${key} to ${service}: ${(error as Error).message}`);
+  /** Opens the stored forwards; returns those that failed, and why. They are tried again. */
+  restore(): Promise<readonly string[]> {
+    return this.#sequencer.run("", async () => {
+      const problems: string[] = [];
+      for (const { key, document } of this.#options.state.forwards()) {
+        if (this.#isClosed || this.#open.has(key)) continue;
+        const { service, port, protocol: stored } = document as StoredForward;
+        const protocol = this.#options.view().services.get(service)?.protocol ?? stored;
+        try {
+          await this.#listen({ service, port: port ?? undefined, listen: key }, protocol);
+        } catch (error) {
+          problems.push(`${key} to ${service}: ${(error as Error).message}`);
+        }
       }
-    }
-    return problems;
+      this.#retry.after(problems.length > 0);
+      return problems;
+    });
   }
 
   list(): readonly Forward[] {
@@ -137,14 +146,17 @@ export class Forwards {
   }
 
   async stopListening(): Promise<void> {
+    this.#isClosed = true;
     await Promise.all([...this.#open.values()].map(({ listener }) => listener.stopListening()));
   }
 
   async drain(): Promise<void> {
+    this.#isClosed = true;
     await Promise.all([...this.#open.values()].map(({ listener }) => listener.drain()));
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     await Promise.all([...this.#open.values()].map(({ listener }) => listener.close()));
   }
 
@@ -177,6 +189,8 @@ export class Forwards {
     const { forward, listener } = open;
     this.#open.delete(forward.listen);
     await listener.close();
+    // Another program may take the port in between.
+    this.#retry.after(true);
     await this.#listen(forward, protocol);
     await this.#keep(forward, protocol);
   }

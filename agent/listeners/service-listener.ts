@@ -1,5 +1,5 @@
 /**
- * Opens the proxy, or a port that leads to one service. For HTTP services, each request is routed on its own;
+ * Opens the proxy, a port of a Gateway, or one that leads to a service. For HTTP services, each request is routed on its own;
  * other protocols are tunnelled.
  */
 
@@ -16,7 +16,7 @@ import {
   type Listener,
   type ListenerEvent,
 } from "../../transport/http/listener.ts";
-import type { WildcardPorts } from "../../transport/http/wildcard-ports.ts";
+import type { GatewayListeners } from "./gateway-listeners.ts";
 
 /** A local port that leads to a service, kept by the agent until removed. */
 export interface Forward {
@@ -53,15 +53,19 @@ export interface ServiceFront {
   readonly proxyDescriptor?: number | undefined;
   /** Whether other threads listen at the same addresses. */
   readonly isShared?: boolean;
-  /** Set if a Gateway of this agent has the port on all addresses. */
-  readonly guestOf?: WildcardPorts;
+  readonly gateways: GatewayListeners;
 }
 
 export interface ServicePort extends MeshTarget {
   /** If undefined, forwardPort chooses one for each connection. */
   readonly port: number | undefined;
   readonly protocol: ServiceProtocol;
+  /** A Gateway of this agent has the port on all addresses, and passes on the connections. */
+  readonly isGuest?: boolean;
 }
+
+/** What a port leads to: a service, or the routes of the Gateway port with this key. */
+export type ListenerTarget = ServicePort | { readonly gateway: string };
 
 /** An open port, in one thread or several. */
 export type ServiceListener = Omit<Listener, "connections">;
@@ -70,7 +74,7 @@ export type ServiceListener = Omit<Listener, "connections">;
 export type OpenServiceListener = (
   address: HostPort,
   name: string,
-  target: ServicePort,
+  target: ListenerTarget,
 ) => Promise<ServiceListener>;
 
 /** Listens in this thread. Without a target, the listener is the HTTP proxy. */
@@ -78,9 +82,9 @@ export function openListener(
   front: ServiceFront,
   address: HostPort,
   name: string,
-  target?: ServicePort,
+  target?: ListenerTarget,
 ): Promise<ServiceListener> {
-  const { userOf, proxyDescriptor: descriptor, view, ...common } = front;
+  const { userOf, proxyDescriptor: descriptor, view, gateways, ...common } = front;
   const options = { ...common, ...address, name };
   if (target === undefined) {
     const protocolOf = (service: ServiceKey) => view().services.get(service)?.protocol;
@@ -92,7 +96,8 @@ export function openListener(
       userOf,
     });
   }
-  const { service, instance, protocol } = target;
+  if ("gateway" in target) return gateways.listen(target.gateway, options);
+  const { service, instance, protocol, isGuest = false } = target;
   const mode = {
     kind: "service",
     service,
@@ -103,5 +108,5 @@ export function openListener(
     refusesPages: isLoopback(address.host),
   } as const;
   const create = protocol === "tcp" ? createTcpListener : createHttpListener;
-  return create({ ...options, mode });
+  return create({ ...options, mode, guestOf: isGuest ? gateways.guests : undefined });
 }

@@ -33,14 +33,13 @@ import type { AgentState } from "../../transport/storage/contract.ts";
 import type { ListenAddress } from "../config/config.ts";
 import { listenAt } from "../listeners/listen.ts";
 import type { OpenServiceListener } from "../listeners/service-listener.ts";
+import { Retry } from "../retry.ts";
 import { PortSurvey } from "./port-survey.ts";
 import { describeProblems } from "./problems.ts";
 import { VirtualPorts } from "./virtual-ports.ts";
 
 export interface NamesOptions {
   readonly openListener: OpenServiceListener;
-  /** For ports that a Gateway has on all addresses. */
-  readonly openGuest: OpenServiceListener;
   /** Resolves once this agent knows the mesh; queries wait for it. */
   readonly opened: Promise<void>;
   /** Undefined: off. */
@@ -62,6 +61,7 @@ interface StoredNames {
 }
 
 const NOTHING_STORED: StoredNames = { addresses: [], resolved: [], takenPorts: [] };
+const RECLAIM_MS = 10_000;
 const FAILED = { code: "SERVFAIL", answers: [], authorities: [] } as const;
 const REFUSED = { code: "REFUSED", answers: [], authorities: [] } as const;
 
@@ -77,10 +77,14 @@ export class Names {
   readonly #virtual: Virtual | undefined;
   readonly #book: AddressBook;
   readonly #forwarder: Forwarder;
+  readonly #reopen = new Retry(() => this.#openServer());
+  readonly #restore = new Retry(() => this.#store());
+  #reclaiming: NodeJS.Timeout | undefined;
   #server: DnsServer | undefined;
   #isOpen = false;
   #services: MeshView["services"] | undefined;
   #stored = "";
+  #storeProblem = "";
 
   constructor(options: NamesOptions) {
     this.#options = options;
@@ -104,19 +108,36 @@ export class Names {
 
   /** Rejects with `address_in_use` if the DNS server cannot listen. */
   async open(): Promise<void> {
-    const { dns, view } = this.#options;
+    const { dns, view, warn } = this.#options;
     this.#isOpen = true;
     await this.onView(view());
-    if (dns === undefined) return;
-    try {
-      this.#server = await listenAt(dns, "--dns", (host, port) =>
-        DnsServer.open(host, port, (message, transport) => this.#answer(message, transport)),
-      );
-    } catch (error) {
-      if (dns.isOptional !== true || (error as GrapevineError).short !== "address_in_use")
-        throw error;
-      this.#options.warn(`this agent resolves no names: ${(error as Error).message}`);
+    if (this.#virtual !== undefined) {
+      this.#reclaiming = setInterval(() => void this.#reclaim(), RECLAIM_MS).unref();
     }
+    try {
+      await this.#openServer();
+    } catch (error) {
+      if (dns?.isOptional !== true || (error as GrapevineError).short !== "address_in_use")
+        throw error;
+      warn(`this agent resolves no names until the port is free: ${(error as Error).message}`);
+      this.#reopen.after(true);
+    }
+  }
+
+  async #openServer(): Promise<void> {
+    const { dns } = this.#options;
+    if (dns === undefined || !this.#isOpen) return;
+    this.#server = await listenAt(dns, "--dns", (host, port) =>
+      DnsServer.open(host, port, (message, transport) => this.#answer(message, transport)),
+    );
+    if (!this.#isOpen) await this.#server.close();
+  }
+
+  async #reclaim(): Promise<void> {
+    const { survey, ports } = this.#virtual ?? {};
+    if ((await survey?.reclaim(this.#options.view(), performance.now())) !== true) return;
+    await ports?.refresh();
+    await this.#store();
   }
 
   async onView(view: MeshView): Promise<void> {
@@ -171,6 +192,9 @@ export class Names {
 
   async close(): Promise<void> {
     this.#isOpen = false;
+    clearInterval(this.#reclaiming);
+    this.#reopen.after(false);
+    this.#restore.after(false);
     await Promise.all([this.#server?.close(), this.#virtual?.ports.close()]);
   }
 
@@ -216,10 +240,15 @@ export class Names {
     this.#stored = text;
     try {
       await this.#options.state.putNames(names);
+      this.#storeProblem = "";
     } catch (error) {
       this.#stored = "";
       const why = (error as Error).message;
-      this.#options.warn(`names may get other addresses after a restart: ${why}`);
+      if (why !== this.#storeProblem) {
+        this.#options.warn(`names may get other addresses after a restart: ${why}`);
+      }
+      this.#storeProblem = why;
+      this.#restore.after(this.#isOpen);
     }
   }
 }

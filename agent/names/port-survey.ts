@@ -2,8 +2,8 @@
  * Determines which ports the agent may open on its virtual addresses. A program that listens on all
  * addresses and an agent that listens on a virtual one cannot share a port: the second to bind it
  * fails. The program must always win, even if both start at boot or the program restarts. So the
- * agent avoids a taken port until the configuration is reloaded, and releases a port that a local
- * instance may be about to bind until the instance listens.
+ * agent avoids a taken port until it has been free for a minute or the configuration is reloaded,
+ * and releases a port that a local instance may be about to bind until the instance listens.
  */
 import { createServer } from "node:net";
 import { type MeshView, portsOf } from "../../core/view.ts";
@@ -17,11 +17,16 @@ export type PortState =
   /** Below 1024, and the agent lacks the privilege. */
   | "forbidden";
 
+/** Longer than a program takes to restart. */
+const RESERVED_MS = 60_000;
+
 export class PortSurvey {
   readonly #spareAddress: string;
   readonly #states = new Map<number, PortState>();
   /** Ports that an instance on this host has bound without taking the virtual addresses. */
   readonly #shared = new Set<number>();
+  /** Since when taken ports have been found free. */
+  readonly #freeSince = new Map<number, number>();
 
   /** `taken`: the takenPorts() of an earlier run. */
   constructor(spareAddress: string, taken: Iterable<number>) {
@@ -63,6 +68,23 @@ export class PortSurvey {
       this.#states.set(port, state);
       if (state === "free" && running.has(port)) this.#shared.add(port);
     }
+  }
+
+  /** Tests the taken ports; true if one has been free for long enough. Those of instances stay reserved. */
+  async reclaim(view: MeshView, nowMs: number): Promise<boolean> {
+    const reserved = new Set([
+      ...instancePorts(view, "failing"),
+      ...instancePorts(view, "passing"),
+    ]);
+    let hasReclaimed = false;
+    for (const port of this.takenPorts()) {
+      const since = this.#freeSince.get(port) ?? nowMs;
+      this.#freeSince.delete(port);
+      if (reserved.has(port) || (await tryPort(this.#spareAddress, port)) !== "free") continue;
+      if (nowMs - since < RESERVED_MS) this.#freeSince.set(port, since);
+      else if (this.#states.get(port) === "taken") hasReclaimed = this.#states.delete(port);
+    }
+    return hasReclaimed;
   }
 
   /** Makes the next test retry ports that were not free. */

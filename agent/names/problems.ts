@@ -41,7 +41,7 @@ function reasonOf(
   );
   return isInstance
     ? `is used by an instance on this host, so calls from here reach only that one; ${REMEDY}`
-    : `is reserved for a program on this host that listens on all addresses; ${REMEDY}`;
+    : `is reserved for a program on this host that listens on all addresses; ${REMEDY} or wait a minute`;
 }
 
 function listed(names: readonly string[]): string {

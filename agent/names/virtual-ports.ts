@@ -3,12 +3,14 @@
  * protocols of their services. Once resolved, a name keeps its listeners, even across restarts,
  * because clients cache addresses.
  */
+
 import { isOffered } from "../../core/dns/zone.ts";
 import { type MeshTarget, parseMeshHost } from "../../core/names.ts";
 import type { ServiceProtocol } from "../../core/types.ts";
 import type { InstanceView, MeshView } from "../../core/view.ts";
 import { formatHostPort } from "../../transport/addresses.ts";
 import type { OpenServiceListener, ServiceListener } from "../listeners/service-listener.ts";
+import { Retry } from "../retry.ts";
 import { ownPorts, type PortSurvey } from "./port-survey.ts";
 
 /** Bound on listeners; each uses a file descriptor. */
@@ -19,8 +21,6 @@ const RETRY_MS = 1_000;
 
 export interface VirtualPortsOptions {
   readonly openListener: OpenServiceListener;
-  /** For ports that a Gateway has on all addresses. */
-  readonly openGuest: OpenServiceListener;
   readonly view: () => MeshView;
   readonly addressOf: (name: string) => string | undefined;
   readonly survey: PortSurvey;
@@ -48,6 +48,7 @@ export class VirtualPorts {
   readonly #problems = new Map<string, string>();
   /** Listeners that accept no new connections but still serve some. */
   readonly #ending = new Set<ServiceListener>();
+  readonly #retry = new Retry(() => this.refresh());
   #turn: Promise<void> = Promise.resolve();
   #followedAt = Number.NEGATIVE_INFINITY;
   #isClosed = false;
@@ -153,6 +154,7 @@ export class VirtualPorts {
       }
       await this.#listen(address, each);
     }
+    this.#retry.after(this.#problems.size > 0 && this.#listeners.size < VIRTUAL_PORTS_MAX);
   }
 
   /** By HOST:PORT. A name whose service temporarily has no instances keeps its ports. */
@@ -218,13 +220,13 @@ export class VirtualPorts {
 
   async #listen(address: string, wanted: Wanted): Promise<void> {
     const { name, target, host, port, protocol, isGuest } = wanted;
-    const open = isGuest ? this.#options.openGuest : this.#options.openListener;
     try {
-      const listener = await open({ host, port }, `name:${name}`, {
+      const listener = await this.#options.openListener({ host, port }, `name:${name}`, {
         service: target.service,
         instance: target.instance,
         port,
         protocol,
+        isGuest,
       });
       this.#listeners.set(address, { wanted, listener });
     } catch (error) {

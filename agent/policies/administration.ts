@@ -69,6 +69,8 @@ export interface AdministrationSeams {
   readonly gatewayAgents: () => readonly GatewayAgent[];
   /** Of Gateways, those at which this agent cannot listen. */
   readonly unusableAddresses: () => readonly string[];
+  /** Why ports of a Gateway, "NAMESPACE/NAME", are not open on this agent. */
+  readonly closedPorts?: (gateway: string) => readonly string[];
   /** The newest first. */
   readonly records: () => readonly DecisionRecord[];
   /** Of the callers on this host, and of objects that name none. */
@@ -375,8 +377,9 @@ export class PolicyAdministration {
         const agents = this.#seams
           .gatewayAgents()
           .filter((agent) => agent.isServing && permits(agent.gateways, namespace, name));
+        const closed = this.#seams.closedPorts?.(`${namespace}/${name}`) ?? [];
         const unusable = this.#seams.unusableAddresses();
-        return { addresses: agents.map(({ host }) => host), unusable };
+        return { addresses: agents.map(({ host }) => host), unusable, closed };
       },
       excludedFrom: ({ namespace, name, object }) => {
         const readers = readersOf(object);

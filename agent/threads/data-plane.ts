@@ -9,7 +9,11 @@ import type {
   RunningLinkTransport,
 } from "../../transport/link/link-transport.ts";
 import type { DataLoop } from "../../transport/loop/data-loop.ts";
-import type { ServiceFront, ServiceListener, ServicePort } from "../listeners/service-listener.ts";
+import type {
+  ListenerTarget,
+  ServiceFront,
+  ServiceListener,
+} from "../listeners/service-listener.ts";
 import type { MetricsRegistry } from "../telemetry/metrics.ts";
 import type { ReportSources } from "./thread-reports.ts";
 import type { WholeUpdate } from "./thread-updates.ts";
@@ -21,7 +25,7 @@ export interface DataPlane {
   /** Called once, before the node is created with the result. */
   attach(sources: DataPlaneSources): Attachment;
   /** Without a target, the listener is the HTTP proxy. Rejects with `address_in_use` or `invalid_argument`. */
-  listen(address: HostPort, name: string, target?: ServicePort): Promise<ServiceListener>;
+  listen(address: HostPort, name: string, target?: ListenerTarget): Promise<ServiceListener>;
   /** Serves applications; until then, their connections wait. */
   open(): Promise<void>;
   update(change: WholeUpdate): void;

@@ -13,11 +13,13 @@ import type { LocalInstance } from "../../core/view.ts";
 import { DataNode } from "../../node/data-node.ts";
 import { PublishedPortions } from "../../policies/limits/thread-portions.ts";
 import { parseHostPort } from "../../transport/addresses.ts";
+import { duplicateDescriptor } from "../../transport/duplicate-descriptor.ts";
 import { systemRandom } from "../../transport/entropy.ts";
 import type { RunningLinkTransport } from "../../transport/link/link-transport.ts";
 import { flushAtTurnEnd } from "../../transport/loop/turn-end.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { Workloads } from "../identity/workloads.ts";
+import { GatewayListeners } from "../listeners/gateway-listeners.ts";
 import {
   openListener,
   type ServiceFront,
@@ -36,6 +38,7 @@ import type {
   ToData,
   ToMain,
 } from "./messages.ts";
+import { type Failure, failureOf } from "./messages.ts";
 import { Outbox } from "./outbox.ts";
 import { applyPolicies } from "./policy-changes.ts";
 import { MemoryNumbers } from "./shared-memory.ts";
@@ -61,6 +64,7 @@ export class DataThread {
   readonly #calls: ForwardedCalls;
   readonly #node: DataNode<LocalInstance>;
   readonly #upstreams: Upstreams;
+  readonly #gateways: GatewayListeners;
   readonly #opened = Promise.withResolvers<void>();
   #view;
   #policies: readonly PolicyDocument[] = [];
@@ -77,6 +81,7 @@ export class DataThread {
     this.#options = options;
     const { setup, clock, post, trust } = options;
     this.#view = emptyView(setup.self);
+    this.#gateways = new GatewayListeners({ id: setup.self, secretKey: setup.privateKey });
     this.#outbox = new Outbox(post, clock);
     this.#calls = new ForwardedCalls(post, (peer) => this.#node.links.certificateOf(peer));
     const instances = {
@@ -92,10 +97,12 @@ export class DataThread {
   }
 
   /** Listens for applications. */
-  async listen({ listener, address, name, target }: ListenerData): Promise<void> {
+  async listen({ listener, address, name, target, descriptor }: ListenerData): Promise<void> {
     const place = parseHostPort(address);
     if (place === undefined) return;
-    const opened = await openListener(this.#front, place, name, target);
+    // A thread that ends closes its descriptors, and the others must keep theirs.
+    const proxyDescriptor = descriptor === undefined ? undefined : duplicateDescriptor(descriptor);
+    const opened = await openListener({ ...this.#front, proxyDescriptor }, place, name, target);
     this.#listeners.set(listener, opened);
   }
 
@@ -104,10 +111,15 @@ export class DataThread {
       this.#learn(message);
       return;
     }
+    let failure: Failure | undefined;
     try {
       await this.#take(message);
+    } catch (error) {
+      failure = failureOf(error);
+      // The main thread deals with a port that cannot be opened; anything else is a bug.
+      if (message.kind !== "listen") throw error;
     } finally {
-      this.#options.post({ kind: "done", id: message.id });
+      this.#options.post({ kind: "done", id: message.id, failure });
     }
   }
 
@@ -120,6 +132,7 @@ export class DataThread {
       case "policies":
         this.#policies = applyPolicies(this.#policies, message.change);
         this.#node.compile(this.#policies);
+        void this.#gateways.update(this.#policies, trust.certificate);
         return;
       case "instances":
         this.#instances.replace(message.instances);
@@ -128,6 +141,7 @@ export class DataThread {
         if (trust.replace(message.trust)) links.renewCertificate(trust.certificate);
         this.#node.certificate = trust.certificate;
         links.recheck();
+        void this.#gateways.update(this.#policies, trust.certificate);
         return;
       case "egress":
         this.#egress = message.egress;
@@ -216,6 +230,7 @@ export class DataThread {
       isOwn: (socket) => this.#upstreams.owns(socket),
       view: () => this.#view,
       userOf: (authorization) => this.#workloads.identify(authorization),
+      gateways: this.#gateways,
       isShared: this.#options.setup.isShared,
     };
   }

@@ -19,13 +19,14 @@ import type { DataLoop } from "../../transport/loop/data-loop.ts";
 import type { AgentConfig } from "../config/config.ts";
 import type { Trust } from "../identity/trust.ts";
 import { listenAt } from "../listeners/listen.ts";
-import type { ServiceListener, ServicePort } from "../listeners/service-listener.ts";
+import type { ListenerTarget, ServiceListener } from "../listeners/service-listener.ts";
+import { inheritedProxy } from "../systemd.ts";
 import type { Log } from "../telemetry/log.ts";
 import { attachThreads } from "./attached-threads.ts";
 import type { Attachment, DataPlane, DataPlaneSources, ThreadsStatus } from "./data-plane.ts";
 import { EndedCounts, worstBreaker } from "./merged-state.ts";
 import type { ListenerData, Step, ThreadSetup, ThreadState, ToData } from "./messages.ts";
-import { CAN_SHARE_PORTS, reservePort } from "./reserved-port.ts";
+import { CAN_SHARE_PORTS, heldElsewhere, reservePort } from "./reserved-port.ts";
 import { createSharedMemory, MemoryNumbers } from "./shared-memory.ts";
 import { createThreadMetrics } from "./thread-metrics.ts";
 import { type ReportSources, ThreadReports } from "./thread-reports.ts";
@@ -179,23 +180,34 @@ export class DataThreads implements DataPlane {
   async listen(
     { host, port }: HostPort,
     name: string,
-    target?: ServicePort,
+    target?: ListenerTarget,
   ): Promise<ServiceListener> {
-    const reserved = await reservePort(host, port).catch((error: Error) => {
-      throw listenFailure(host, port, error);
-    });
+    const descriptor = target === undefined ? inheritedProxy(process.env, process.pid) : undefined;
+    const isGuest = target !== undefined && "service" in target && target.isGuest === true;
+    const reserved =
+      descriptor !== undefined || isGuest
+        ? heldElsewhere(host, port)
+        : await reservePort(host, port).catch((error: Error) => {
+            throw listenFailure(host, port, error);
+          });
     const { address } = reserved;
     this.#lastListener += 1;
     const listener = this.#lastListener;
-    const opened = { name, target, listener, address };
+    const opened = { name, target, listener, address, descriptor };
     this.#listeners.set(listener, opened);
-    await this.ask({ kind: "listen", ...opened });
+    const step = { kind: "listen", ...opened } as const;
+    const failures = await Promise.all([...this.#workers.values()].map((each) => each.ask(step)));
     reserved.release();
     const end = (kind: "drain" | "close") => {
       this.#listeners.delete(listener);
       reserved.end();
       return this.ask({ kind, listener });
     };
+    const failure = failures.find((each) => each !== undefined);
+    if (failure !== undefined) {
+      await end("close");
+      throw failure;
+    }
     return {
       address,
       port: parseHostPort(address)?.port ?? port,

@@ -13,9 +13,9 @@ import type { DataLoop } from "../../transport/loop/data-loop.ts";
 import type { ListenAddress } from "../config/config.ts";
 import { listenAt } from "../listeners/listen.ts";
 import {
+  type ListenerTarget,
   openListener,
   type ServiceListener,
-  type ServicePort,
 } from "../listeners/service-listener.ts";
 import type { Attachment, DataPlane, DataPlaneSources, ThreadsStatus } from "./data-plane.ts";
 
@@ -40,7 +40,7 @@ export class MainThreadPlane implements DataPlane {
     return { listener: sources.listener };
   }
 
-  listen(address: HostPort, name: string, target?: ServicePort): Promise<ServiceListener> {
+  listen(address: HostPort, name: string, target?: ListenerTarget): Promise<ServiceListener> {
     return openListener(this.#sources.front(), address, name, target);
   }
 

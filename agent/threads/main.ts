@@ -1,12 +1,11 @@
 /** Runs in each data thread: opens its ports, and connects it with the main thread. */
 import { flushCompileCache } from "node:module";
 import { parentPort, workerData } from "node:worker_threads";
-import { GrapevineError } from "../../core/errors.ts";
 import { keyFromRaw } from "../../transport/identity/node-identity.ts";
 import { createLinkTransport } from "../../transport/link/link-transport.ts";
 import { openDataLoop } from "../../transport/loop/data-loop.ts";
 import { DataThread } from "./data-thread.ts";
-import type { ThreadSetup, ToData, ToMain } from "./messages.ts";
+import { failureOf, type ThreadSetup, type ToData, type ToMain } from "./messages.ts";
 import { ThreadClock } from "./thread-clock.ts";
 import { ThreadTrust } from "./thread-trust.ts";
 
@@ -24,9 +23,7 @@ process.on("unhandledRejection", report);
 try {
   await start();
 } catch (error) {
-  const { code = "", message } = error as NodeJS.ErrnoException;
-  const short = error instanceof GrapevineError ? error.short : code;
-  post({ kind: "failed", code: short, message });
+  post({ kind: "failed", ...failureOf(error) });
 }
 
 async function start(): Promise<void> {

@@ -3,6 +3,7 @@
  * order. Both sides always come from the same build.
  */
 
+import { GrapevineError } from "../../core/errors.ts";
 import type { LinkEvent } from "../../core/link/links.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
@@ -12,7 +13,7 @@ import type { ListenerEvent } from "../../transport/http/listener.ts";
 import type { LinkTransportEvent } from "../../transport/link/link-transport.ts";
 import type { DataLoop } from "../../transport/loop/data-loop.ts";
 import type { AgentConfig } from "../config/config.ts";
-import type { ServicePort } from "../listeners/service-listener.ts";
+import type { ListenerTarget } from "../listeners/service-listener.ts";
 import type { RegisteredPort } from "../registrations/registration.ts";
 import type { PackedRows } from "./packed-rows.ts";
 import type { PolicyChange } from "./policy-changes.ts";
@@ -58,7 +59,9 @@ export interface ListenerData {
   /** For records. */
   readonly name: string;
   /** Undefined for the HTTP proxy. */
-  readonly target: ServicePort | undefined;
+  readonly target: ListenerTarget | undefined;
+  /** The listening socket, if systemd has opened it. */
+  readonly descriptor: number | undefined;
 }
 
 /** An instance that is registered with this agent. */
@@ -119,13 +122,24 @@ export type DataEvent =
   | { readonly kind: "transport"; readonly event: LinkTransportEvent }
   | { readonly kind: "exception"; readonly error: Error };
 
+/** An error, as it passes between threads. */
+export interface Failure {
+  readonly code: string;
+  readonly message: string;
+}
+
+export function failureOf(error: unknown): Failure {
+  const { code = "", message } = error as NodeJS.ErrnoException;
+  return { code: error instanceof GrapevineError ? error.short : code, message };
+}
+
 /** From a data thread. */
 export type ToMain =
   | {
       readonly kind: "ready";
       readonly dataLoop: DataLoop;
     }
-  | { readonly kind: "failed"; readonly code: string; readonly message: string }
+  | ({ readonly kind: "failed" } & Failure)
   | {
       readonly kind: "requests";
       readonly records: PackedRows;
@@ -134,7 +148,7 @@ export type ToMain =
     }
   | { readonly kind: "event"; readonly event: DataEvent }
   | { readonly kind: "state"; readonly state: ThreadState }
-  | { readonly kind: "done"; readonly id: number }
+  | { readonly kind: "done"; readonly id: number; readonly failure: Failure | undefined }
   | {
       readonly kind: "call";
       readonly call: number;

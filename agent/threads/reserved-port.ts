@@ -37,6 +37,11 @@ export async function reservePort(host: string, port: number): Promise<ReservedP
   }
 }
 
+/** For a port that systemd or a Gateway has bound already. */
+export function heldElsewhere(host: string, port: number): ReservedPort {
+  return { address: formatHostPort(host, port), release: () => {}, end: () => {} };
+}
+
 function listen(options: net.ListenOptions): Promise<net.Server> {
   const server = net.createServer((socket) => socket.destroy());
   return new Promise((resolve, reject) => {

@@ -1,5 +1,7 @@
 /** How many data threads an agent starts. */
+
 import { availableParallelism, totalmem } from "node:os";
+import { canDuplicateDescriptors } from "../../transport/duplicate-descriptor.ts";
 import { inheritedProxy, unsharable } from "../systemd.ts";
 import { CAN_SHARE_PORTS } from "./reserved-port.ts";
 
@@ -14,8 +16,8 @@ const AUTO_THREADS_MAX = 4;
 export interface Host {
   readonly processors: number;
   readonly memoryBytes: number;
-  /** systemd has opened the proxy's socket. */
-  readonly isInherited: boolean;
+  /** systemd has opened the proxy's socket, and threads cannot share it without the package koffi. */
+  readonly isUnsharable: boolean;
 }
 
 /** Both numbers respect the limits of the process's control group. */
@@ -23,18 +25,19 @@ export function thisHost(): Host {
   return {
     processors: availableParallelism(),
     memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
-    isInherited: inheritedProxy(process.env, process.pid) !== undefined,
+    isUnsharable:
+      inheritedProxy(process.env, process.pid) !== undefined && !canDuplicateDescriptors(),
   };
 }
 
-/** Throws if threads are requested although systemd has opened the proxy's socket, which they cannot share. */
+/** Throws if threads are requested although they cannot share the proxy's socket. */
 export function countThreads(choice: number | "auto", host: Host): number {
-  const { processors, memoryBytes, isInherited } = host;
+  const { processors, memoryBytes, isUnsharable } = host;
   if (choice !== "auto") {
-    if (choice > 0 && isInherited) throw unsharable();
+    if (choice > 0 && isUnsharable) throw unsharable();
     return choice;
   }
-  if (!CAN_SHARE_PORTS || processors <= FEW_PROCESSORS || isInherited) return 0;
+  if (!CAN_SHARE_PORTS || processors <= FEW_PROCESSORS || isUnsharable) return 0;
   const affordable = Math.min(
     processors / PROCESSORS_PER_THREAD,
     memoryBytes / MEMORY_PER_THREAD_BYTES,

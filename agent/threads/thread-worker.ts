@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { Worker } from "node:worker_threads";
 import { GrapevineError, isLocalErrorCode } from "../../core/errors.ts";
 import { threadEnvironment } from "../../transport/thread-environment.ts";
-import type { Step, ThreadSetup, ThreadState, ToData, ToMain } from "./messages.ts";
+import type { Failure, Step, ThreadSetup, ThreadState, ToData, ToMain } from "./messages.ts";
 
 type Ready = Extract<ToMain, { kind: "ready" }>;
 
@@ -20,7 +20,7 @@ export class ThreadWorker {
   /** The last one that it has reported. */
   state: ThreadState | undefined;
   readonly #worker: Worker;
-  readonly #pending = new Map<number, () => void>();
+  readonly #pending = new Map<number, (failure?: Error) => void>();
   #lastId = 0;
   #isReady = false;
   #isOver = false;
@@ -51,7 +51,7 @@ export class ThreadWorker {
         this.#isReady = true;
         resolve(message);
       } else if (message.kind === "failed") reject(errorOf(message));
-      else if (message.kind === "done") this.#settle(message.id);
+      else if (message.kind === "done") this.#settle(message);
       else {
         if (message.kind === "state") this.state = message.state;
         listener.onMessage(message);
@@ -63,9 +63,9 @@ export class ThreadWorker {
     this.#worker.postMessage(message);
   }
 
-  /** Resolves once the thread has done it, or has ended. */
-  ask(step: Step): Promise<void> {
-    if (this.#isOver) return Promise.resolve();
+  /** Resolves once the thread has done it or has ended, with the error if the step failed. */
+  ask(step: Step): Promise<Error | undefined> {
+    if (this.#isOver) return Promise.resolve(undefined);
     this.#lastId += 1;
     const id = this.#lastId;
     return new Promise((resolve) => {
@@ -79,13 +79,13 @@ export class ThreadWorker {
     await this.#worker.terminate();
   }
 
-  #settle(id: number): void {
-    this.#pending.get(id)?.();
+  #settle({ id, failure }: Extract<ToMain, { kind: "done" }>): void {
+    this.#pending.get(id)?.(failure && errorOf(failure));
     this.#pending.delete(id);
   }
 }
 
-function errorOf({ code, message }: Extract<ToMain, { kind: "failed" }>): Error {
+function errorOf({ code, message }: Failure): Error {
   if (isLocalErrorCode(code)) return new GrapevineError(code, message);
   return Object.assign(new Error(message), { code });
 }

@@ -33,6 +33,8 @@ export interface GatewayHosts {
   readonly addresses: readonly string[];
   /** The addresses on which this agent failed to listen. */
   readonly unusable: readonly string[];
+  /** Why ports of the Gateway are not open on this agent. */
+  readonly closed?: readonly string[];
 }
 
 /** There is no other controller in the mesh, so every controller name refers to this one. */
@@ -127,14 +129,17 @@ function validateSet(
 /** Returns why a Gateway with valid listeners is not being served. */
 function validateHosts(
   gateway: PolicyDocument,
-  { addresses, unusable }: GatewayHosts,
+  { addresses, unusable, closed = [] }: GatewayHosts,
 ): Problem | undefined {
   if (addresses.length === 0) {
     const message = "no live agent with the label gateway=true has a certificate that permits it";
     return { reason: "NoResources", message };
   }
   const lost = addressesOf(gateway).filter((value) => unusable.includes(value));
-  if (lost.length === 0) return undefined;
+  if (lost.length === 0) {
+    if (closed.length === 0) return undefined;
+    return { reason: "Pending", message: `this agent ${closed.join("; ")}; it keeps trying` };
+  }
   return { reason: "AddressNotUsable", message: `this agent cannot listen at ${lost.join(", ")}` };
 }
 

@@ -96,7 +96,10 @@ beforeAll(async () => {
   ports.http = await freePort();
   ports.https = await freePort();
   other = await fleet.agent("inside");
-  gateway = await fleet.agent("edge", { join: other.bind, args: ["--label", "gateway=true"] });
+  gateway = await fleet.agent("edge", {
+    join: other.bind,
+    args: ["--label", "gateway=true", "--data-threads", "2"],
+  });
   const port = await fleet.server((request, response) => {
     const { host, "x-forwarded-proto": proto } = request.headers;
     response.end(`${host} ${proto}`);

@@ -37,9 +37,9 @@ function startWithListener(proxy: string, ...more: readonly string[]): ChildProc
 }
 
 describe("an agent that inherits its proxy listener from systemd", () => {
-  it("uses it", async () => {
+  it.each(["0", "2"])("uses it with %s data threads", async (threads) => {
     const { port } = listener.address() as net.AddressInfo;
-    const { stdout } = startWithListener(`127.0.0.1:${port}`, "--data-threads", "auto");
+    const { stdout } = startWithListener(`127.0.0.1:${port}`, "--data-threads", threads);
     await new Promise((resolve) => stdout?.once("data", resolve));
     const headers = { host: "absent.mesh" };
     const error = await new Promise((resolve, reject) => {
@@ -58,10 +58,9 @@ describe("an agent that inherits its proxy listener from systemd", () => {
     expect(message).toContain(`the service manager listens at 127.0.0.1:${port}`);
   });
 
-  it("refuses to start if several threads would have to share it", async () => {
-    const { port } = listener.address() as net.AddressInfo;
-    const child = startWithListener(`127.0.0.1:${port}`, "--data-threads", "1");
-    expect(await refusalOf(child)).toContain("disable --now grapevine.socket`, or set dataThreads");
+  it("refuses another address with data threads, too", async () => {
+    const message = await refusalOf(startWithListener("127.0.0.1:1", "--data-threads", "2"));
+    expect(message).toContain("the service manager listens at 127.0.0.1:");
   });
 });
 

@@ -53,7 +53,7 @@ export interface ListenerLimits extends ConnectionLimits {
 
 export const LISTENER_LIMITS: ListenerLimits = { ...CONNECTION_LIMITS, connectionsMax: 10_000 };
 
-interface CommonOptions {
+export interface ListenerOptions {
   readonly host: string;
   /** 0 selects a free port. */
   readonly port: number;
@@ -79,7 +79,7 @@ interface CommonOptions {
   readonly isOwn?: (socket: net.Socket) => boolean;
 }
 
-export interface HttpListenerOptions extends CommonOptions {
+export interface HttpListenerOptions extends ListenerOptions {
   readonly mode: ListenerMode;
   /**
    * Returns the protocol of a service, for CONNECT: requests to HTTP services are routed
@@ -90,12 +90,12 @@ export interface HttpListenerOptions extends CommonOptions {
   readonly userOf?: (authorization: string) => ProxyUser | undefined;
 }
 
-export interface TcpListenerOptions extends CommonOptions {
+export interface TcpListenerOptions extends ListenerOptions {
   /** Read for each connection. */
   readonly mode: FixedMode;
 }
 
-export interface TlsListenerOptions extends CommonOptions {
+export interface TlsListenerOptions extends ListenerOptions {
   readonly certificateFor: CertificateFor;
   /** Undefined: they need none. */
   readonly clientCertificates?: ClientCertificates | undefined;
@@ -186,7 +186,7 @@ export function listenFailure(host: string, port: number, cause: Error): Grapevi
 function serveHttp(
   socket: net.Socket,
   server: ListenerServer,
-  options: CommonOptions & { readonly mode: ListenerMode },
+  options: ListenerOptions & { readonly mode: ListenerMode },
 ): void {
   const client = new Http1Downstream(options.requests, server.context(options, options.mode));
   server.add(client);
@@ -196,7 +196,7 @@ function serveHttp(
 function serveBytes(
   socket: net.Socket,
   server: ListenerServer,
-  options: CommonOptions,
+  options: ListenerOptions,
   mode: FixedMode,
   hello?: { readonly name: string; readonly bytes: Uint8Array },
 ): void {
@@ -207,7 +207,7 @@ function serveBytes(
 }
 
 class ListenerServer implements ReplaceableListener {
-  readonly #options: CommonOptions;
+  readonly #options: ListenerOptions;
   readonly #isHttp: boolean;
   readonly #limits: ListenerLimits;
   /** Creates a connection for the socket and adds it. */
@@ -231,7 +231,7 @@ class ListenerServer implements ReplaceableListener {
   port = 0;
 
   constructor(
-    options: CommonOptions,
+    options: ListenerOptions,
     isHttp: boolean,
     accepted: (socket: net.Socket, listener: ListenerServer) => void,
   ) {
@@ -323,7 +323,7 @@ class ListenerServer implements ReplaceableListener {
 
   /** Shared by all connections; created once. */
   context(
-    options: CommonOptions & Partial<HttpListenerOptions>,
+    options: ListenerOptions & Partial<HttpListenerOptions>,
     mode: ListenerMode,
   ): ClientContext {
     const isDraining = () => this.#isDraining;

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import { Forwards } from "../../../agent/listeners/forwards.ts";
+import type { ServicePort } from "../../../agent/listeners/service-listener.ts";
 import type { ServiceKey, ServiceProtocol } from "../../../core/types.ts";
 import type { MeshView } from "../../../core/view.ts";
 
@@ -12,6 +13,7 @@ function viewWith(protocol: ServiceProtocol): MeshView {
 
 let stored: Map<string, unknown>;
 let isFull: boolean;
+let isTaken: boolean;
 /** Protocols of the listeners that are open. */
 let open: ServiceProtocol[];
 let forwards: Forwards;
@@ -26,6 +28,7 @@ async function write(change: () => void): Promise<void> {
 beforeEach(() => {
   stored = new Map();
   isFull = false;
+  isTaken = false;
   open = [];
   const listener = (protocol: ServiceProtocol) => {
     open.push(protocol);
@@ -35,7 +38,10 @@ beforeEach(() => {
     return { address: FORWARD.listen, port: 5000, close } as never;
   };
   forwards = new Forwards({
-    openListener: async (_address, _name, { protocol }) => listener(protocol),
+    openListener: async (_address, _name, target) => {
+      if (isTaken) throw new Error("the port is in use");
+      return listener((target as ServicePort).protocol);
+    },
     state: {
       forwards: () => [...stored].map(([key, document]) => ({ key, document })),
       putForward: (key, document) => write(() => stored.set(key, document)),
@@ -54,6 +60,14 @@ describe("a forward", () => {
     await forwards.add(FORWARD);
     await Promise.all([forwards.remove(DB, undefined), forwards.onView(viewWith("tcp"))]);
     expect([open, stored.size, forwards.list()]).toEqual([[], 0, []]);
+  });
+
+  it("opens once its port is free, if it was taken when the agent started", async () => {
+    stored.set(FORWARD.listen, { service: DB, port: null, protocol: "http" });
+    isTaken = true;
+    expect(await forwards.restore()).toEqual([expect.stringContaining("in use")]);
+    isTaken = false;
+    await expect.poll(() => forwards.list(), { timeout: 5_000 }).toEqual([FORWARD]);
   });
 
   it("is closed again if it cannot be stored", async () => {

@@ -4,7 +4,12 @@ import * as net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, expect, it, vi } from "vitest";
+import { GatewayListeners } from "../../../agent/listeners/gateway-listeners.ts";
 import { Gateways } from "../../../agent/listeners/gateways.ts";
+import {
+  type OpenServiceListener,
+  openListener,
+} from "../../../agent/listeners/service-listener.ts";
 import { sealSecret } from "../../../agent/policies/secrets.ts";
 import { Log } from "../../../agent/telemetry/log.ts";
 import type { PolicyDocument } from "../../../core/policy.ts";
@@ -28,18 +33,24 @@ beforeEach(async () => {
   rig = new Rig();
   port = await freePort();
   const sink = { write: () => {}, flush: async () => undefined };
+  const listeners = new GatewayListeners({ id: identity.id, secretKey: identity.privateKey.raw });
+  const front = {
+    requests: rig.path.requests,
+    report: () => {},
+    opened: Promise.resolve(),
+    isOwn: () => false,
+    view: () => meshView({}),
+    userOf: () => undefined,
+    gateways: listeners,
+  };
   const parts = {
     config: { labels: { gateway: "true" }, bind: { host: "127.0.0.1" } },
     trust: { identity },
     claimPorts: async () => {},
     log: new Log({ level: "info", sink, readable: false }),
-    policies: { enforced: () => documents, documents: () => documents },
-    front: {
-      requests: rig.path.requests,
-      opened: Promise.resolve(),
-      isOwn: () => false,
-      view: () => meshView({}),
-    },
+    policies: { enforced: () => documents },
+    listeners,
+    openListener: (...port: Parameters<OpenServiceListener>) => openListener(front, ...port),
   };
   gateways = new Gateways(parts as unknown as ConstructorParameters<typeof Gateways>[0]);
 });
@@ -96,4 +107,18 @@ it("has clients connect again when their authority is replaced", async () => {
   await new Promise((resolve) => socket?.once("close", resolve));
   await expect(ask(agent)).rejects.toThrow();
   agent.destroy();
+});
+
+it("listens as soon as another program has left its port, and says so until then", async () => {
+  const other = net.createServer();
+  await new Promise<void>((resolve) => other.listen(port, "127.0.0.1", resolve));
+  documents = checking(EXAMPLE_CERT);
+  await gateways.update();
+  const gateway = documents
+    .flatMap(({ kind, namespace, name }) => (kind === "Gateway" ? `${namespace}/${name}` : []))
+    .join();
+  expect(gateways.closedPorts(gateway)).toEqual([expect.stringContaining("EADDRINUSE")]);
+  other.close();
+  await expect.poll(() => gateways.closedPorts(gateway), { timeout: 5_000 }).toEqual([]);
+  expect(await ask()).toBe(404);
 });

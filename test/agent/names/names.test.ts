@@ -1,11 +1,14 @@
 /**
  * Tests names like programs on the host use them: with DNS queries and connections to the answers.
  */
+
 import * as http from "node:http";
 import { connect, createServer, type Server } from "node:net";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { GatewayListeners } from "../../../agent/listeners/gateway-listeners.ts";
 import { openListener } from "../../../agent/listeners/service-listener.ts";
 import { Names, type NamesOptions } from "../../../agent/names/names.ts";
+import { PortSurvey } from "../../../agent/names/port-survey.ts";
 import { parseAddressBlock } from "../../../core/dns/address-block.ts";
 import type { InstanceView, MeshView } from "../../../core/view.ts";
 import { answerTo, askUdp, portIn, question } from "../../transport/dns/dns-fixture.ts";
@@ -35,7 +38,6 @@ afterEach(async () => {
 
 async function start(options: Partial<NamesOptions> = {}): Promise<void> {
   names = new Names({
-    openGuest: () => Promise.reject(new Error("no Gateway runs here")),
     dns: { host: "127.0.0.1", port: 0, movable: false },
     forward: [],
     block: parseAddressBlock(BLOCK),
@@ -56,6 +58,7 @@ async function start(options: Partial<NamesOptions> = {}): Promise<void> {
           isOwn: () => false,
           view: () => view,
           userOf: () => undefined,
+          gateways: new GatewayListeners({ id: view.self, secretKey: new Uint8Array() }),
         },
         ...port,
       ),
@@ -234,6 +237,26 @@ describe("a port that another program holds on all addresses", () => {
     expect(names.status().problems).toEqual([]);
   });
 
+  it("is reclaimed once it has been free for a minute without a break", async () => {
+    await start();
+    const held = await listen("0.0.0.0");
+    const survey = new PortSurvey("127.0.0.2", [held]);
+    const at = (...seconds: number[]) =>
+      seconds.map((second) => () => survey.reclaim(view, second * 1_000));
+    const steps = [
+      ...at(0),
+      closeLast,
+      ...at(70),
+      () => listen("0.0.0.0", held),
+      ...at(80),
+      closeLast,
+      ...at(90, 140),
+    ];
+    for (const step of steps) await step();
+    expect(survey.takenPorts()).toEqual([held]);
+    expect([await survey.reclaim(view, 150_000), survey.takenPorts()]).toEqual([true, []]);
+  });
+
   it("is reachable by name if the program is the service's own instance", async () => {
     await start();
     const held = await listen("0.0.0.0");
@@ -311,4 +334,6 @@ it("does without DNS, with a warning, if nobody asked for it and its port is tak
   await expect(start({ dns })).rejects.toMatchObject({ short: "address_in_use" });
   await start({ dns: { ...dns, isOptional: true }, warn: (text) => warnings.push(text) });
   expect([names.address, warnings]).toEqual(["off", [expect.stringContaining("--dns")]]);
+  await closeLast();
+  await expect.poll(() => names.address, { timeout: 5_000 }).toBe(`127.0.0.1:${dns.port}`);
 });

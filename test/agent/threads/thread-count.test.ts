@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { countThreads } from "../../../agent/threads/thread-count.ts";
 
 const MIB = 1024 * 1024;
-const HOST = { processors: 4, memoryBytes: 64_000 * MIB, isInherited: false };
+const HOST = { processors: 4, memoryBytes: 64_000 * MIB, isUnsharable: false };
 const onLinux = it.runIf(process.platform === "linux");
 
 onLinux("by default, larger hosts get a data thread for every four processors, up to four", () => {
@@ -18,8 +18,8 @@ onLinux("by default, a container with little memory gets fewer", () => {
   expect(countThreads(8, host(200))).toBe(8);
 });
 
-it("by default, none has to share a socket that systemd has opened", () => {
-  const host = { ...HOST, isInherited: true };
+it("there are none if they cannot share the socket that systemd has opened", () => {
+  const host = { ...HOST, isUnsharable: true };
   expect(countThreads("auto", host)).toBe(0);
   expect(countThreads(0, host)).toBe(0);
   expect(() => countThreads(1, host)).toThrow("systemd");
