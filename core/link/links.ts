@@ -158,6 +158,14 @@ export class Links implements LinkListener, LinkOwner {
     this.#forgetIfIdle(record);
   }
 
+  /**
+   * The peer has moved, so its links may lead nowhere: their streams go on, and new ones use a new
+   * link.
+   */
+  retirePeer(peer: NodeId): void {
+    for (const link of [...(this.#peers.get(peer)?.links ?? [])]) link.retire();
+  }
+
   /** Closes all links to a peer gracefully, for example when its certificate is revoked. */
   closePeer(peer: NodeId, why: string): void {
     for (const link of [...(this.#peers.get(peer)?.links ?? [])]) link.close(why);
@@ -324,7 +332,10 @@ export class Links implements LinkListener, LinkOwner {
       record = new PeerRecord(peer, this.#clock);
       this.#peers.set(peer, record);
     }
-    if (address !== undefined) record.moveTo(address);
+    if (address === undefined || address === record.address) return record;
+    const hasMoved = address !== "" && record.address !== "";
+    record.moveTo(address);
+    if (hasMoved) this.retirePeer(peer);
     return record;
   }
 

@@ -22,6 +22,23 @@ describe("links between two nodes", () => {
     expect(a.links.isUp("b" as NodeId)).toBe(true);
   });
 
+  it("are dialled again once the peer has another address, or is said to have moved", () => {
+    const a = world.node("a");
+    world.node("b");
+    const ask = (address: string) => {
+      const notes = request(a, "b", "hello", address);
+      world.run(100);
+      return [notes.words[0], a.channels.length];
+    };
+    expect([ask("b"), ask("b")]).toEqual([
+      ["head 200", 1],
+      ["head 200", 1],
+    ]);
+    a.links.retirePeer("b" as NodeId);
+    expect(ask("b")).toEqual(["head 200", 2]);
+    expect(ask("elsewhere")[0]).toContain("unreachable");
+  });
+
   it("send a small request in one batch, and its response as well", () => {
     const a = world.node("a");
     const b = world.node("b");
