@@ -3,6 +3,7 @@ import { SeededRandom } from "../../../core/random.ts";
 import { Services } from "../../../core/router/services.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import { createRoutingPolicies } from "../../../policies/routing.ts";
+import { isRetained } from "../../garbage.ts";
 import { instance, meshView } from "./fakes.ts";
 
 const key = "default/web" as ServiceKey;
@@ -15,6 +16,17 @@ describe("Services", () => {
     expect(known.find(key, view)).toBe(known.find(key, view));
     const other = { ...view, version: view.version + 1 };
     expect(known.find(key, other)).toBe(known.find(key, view));
+  });
+
+  it("lets go of the views in which its instances were new", async () => {
+    const known = services();
+    const references = ["a", "b", "c", "d"].map((id) => {
+      const view = meshView([instance(id, "n1")]);
+      known.find(key, view);
+      return new WeakRef(view);
+    });
+    expect(await isRetained(references[1] as WeakRef<object>)).toBe(false);
+    expect([...known.all()]).toHaveLength(1);
   });
 
   it("keeps its assessment of an instance while others join and leave", () => {
