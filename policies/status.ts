@@ -9,7 +9,7 @@ import type { ServiceView } from "../core/view.ts";
 import { type Condition, dated } from "./documents/condition.ts";
 import { EXTERNAL_HOST_KIND } from "./documents/external-hosts.ts";
 import { attachmentOf, GATEWAY_GROUP } from "./documents/kinds.ts";
-import type { PolicyIndex } from "./documents/policy-index.ts";
+import { groupedBy, type PolicyIndex } from "./documents/policy-index.ts";
 import { slipsOf } from "./documents/slips.ts";
 import { externalHostStatus } from "./egress/status.ts";
 import { attach, isGatewayRef, parentOf } from "./gateways/attachment.ts";
@@ -27,9 +27,8 @@ import { listenersOf, type Problem } from "./gateways/listeners.ts";
 import { secretStatus } from "./gateways/secret-status.ts";
 import { reviewOf } from "./review/review.ts";
 import { backendOf, type ResolveBackend } from "./routes/backends.ts";
-import { isRoute, parentService, Route } from "./routes/route.ts";
+import { isRoute, parentService, ROUTE_KINDS, Route } from "./routes/route.ts";
 import { validateRoute } from "./routes/route-problem.ts";
-import { winningKind } from "./routes/routing.ts";
 import type { BackendObject, ParentRef } from "./routes/specs.ts";
 import { attachedStatus } from "./services/status.ts";
 import { serviceWarnings } from "./services/warnings.ts";
@@ -175,30 +174,27 @@ function validateService(
     const message = `${service} has no port ${port}; its ports: ${ports.join(", ")}`;
     return { reason: "NoMatchingParent", message };
   }
-  const rivals = documents
-    .filter(isRoute)
-    .map((document) => new Route(document))
-    .filter((rival) => competes(rival, route, service, port));
-  const kind = winningKind(rivals);
+  const kind = ROUTE_KINDS.find((rival) =>
+    [undefined, port].some((each) => {
+      const key = rivalKey(rival, route.document.namespace, service, each);
+      return rivalsAt(documents, key).length > 0;
+    }),
+  );
   if (kind === undefined || kind === route.document.kind) return undefined;
   const message = `a ${kind} takes the requests to this port of ${service}`;
   return { reason: "Conflicted", message };
 }
 
-/** Whether both apply to the same callers and port. */
-function competes(
-  rival: Route,
-  route: Route,
-  service: ServiceKey,
-  port: number | undefined,
-): boolean {
-  return (
-    rival.document.namespace === route.document.namespace &&
-    rival
-      .parents()
-      .some((each) => each.service === service && (each.port === undefined || each.port === port))
-  );
+/** Routes compete if they apply to the same callers and port. */
+function rivalKey(kind: string, callers: string, service: ServiceKey, port?: number): string {
+  return `${kind} ${callers} ${service} ${port}`;
 }
+
+const rivalsAt = groupedBy((document) => {
+  const { kind, namespace } = document;
+  const parents = isRoute(document) ? new Route(document).parents() : [];
+  return parents.map(({ service, port }) => rivalKey(kind, namespace, service, port));
+});
 
 function resolved(
   { rules, document }: Route,

@@ -59,7 +59,7 @@ class PortTables {
 }
 
 /** If routes of several kinds are attached to one port, only one kind applies. */
-export function winningKind(routes: readonly Route[]): (typeof ROUTE_KINDS)[number] | undefined {
+function winningKind(routes: readonly Route[]): (typeof ROUTE_KINDS)[number] | undefined {
   return ROUTE_KINDS.find((kind) => routes.some(({ document }) => document.kind === kind));
 }
 
