@@ -51,6 +51,10 @@ export class ActorSession implements ActorBackend, SocketListener {
     this.#socket = new ActorSocket(client, options.clock, this);
   }
 
+  get isHosting(): boolean {
+    return this.#hostings.length > 0;
+  }
+
   /** The connection is closed: other hosts take over its actors. */
   end(): void {
     this.#isOver = true;

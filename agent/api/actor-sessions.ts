@@ -53,7 +53,7 @@ export class ActorSessions {
     const { log } = this.#options;
     const session = new ActorSession(client, this.#options, workload);
     client.on("error", (error) => log.debug({ err: error }, "actor connection failed"));
-    const pings = this.#ping(client);
+    const pings = this.#ping(client, session);
     client.once("close", () => {
       clearInterval(pings);
       session.end();
@@ -61,7 +61,7 @@ export class ActorSessions {
   }
 
   /** Disconnects a frozen program, so that its keys move to another host. */
-  #ping(client: WebSocket): NodeJS.Timeout {
+  #ping(client: WebSocket, session: ActorSession): NodeJS.Timeout {
     const { log, pingIntervalMs = PING_INTERVAL_MS } = this.#options;
     let unanswered = 0;
     client.on("pong", () => {
@@ -69,6 +69,8 @@ export class ActorSessions {
     });
     // Counts pings instead of time, so that a frozen agent does not blame its clients.
     return setInterval(() => {
+      // A program that only calls holds up no one, however long it computes.
+      if (!session.isHosting) unanswered = 0;
       if (unanswered < UNANSWERED_PINGS_MAX) {
         unanswered += 1;
         client.ping();

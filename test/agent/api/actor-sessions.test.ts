@@ -199,6 +199,17 @@ describe("programs at /v1/actors", () => {
     for (const key of keys) expect(await host.actor(Echo, key).say(key)).toBe(key);
   });
 
+  it("stay connected while they are busy, if they host nothing", async () => {
+    const { socket: busy } = await agent.raw({ autoPong: false });
+    const pings = await new Promise((resolve) => {
+      let count = 0;
+      busy.on("ping", () => ++count === 10 && resolve(count));
+      busy.once("close", () => resolve(count));
+    });
+    busy.terminate();
+    expect(pings).toBe(10);
+  });
+
   it("host nothing before their agent knows the mesh", async () => {
     const late = new Served();
     await late.listen();
