@@ -100,7 +100,7 @@ export interface NodeSettings {
   readonly labels: Readonly<Record<string, string>>;
   /** The version of Grapevine. */
   readonly version: string;
-  /** HOST:PORT at which other members reach the control plane and the link port. */
+  /** HOST:PORT at which other members reach the control plane and the link port at first. */
   readonly bind: string;
   readonly link: string;
   readonly membership: MembershipConfig;
@@ -115,6 +115,9 @@ export interface NodeSettings {
   /** By default, the trace fields that a client has sent are passed on unchanged. */
   readonly propagation?: Propagation | undefined;
 }
+
+/** HOST:PORT at which other members reach the control plane and the link port. */
+export type Advertised = Pick<NodeSettings, "bind" | "link">;
 
 /** What a node has kept from its last run. */
 export interface StoredState {

@@ -30,6 +30,7 @@ import { PublishingPortions } from "../policies/limits/thread-portions.ts";
 import type { CompiledRouting } from "../policies/routes/routing.ts";
 import type { SettingsTable } from "../policies/services/settings.ts";
 import type {
+  Advertised,
   NodeListener,
   NodeSeams,
   NodeSettings,
@@ -70,6 +71,7 @@ export class MeshNode<Instance extends LocalInstance> {
   readonly #threads: ThreadSeams | undefined;
   /** The portions of limits that data threads may use. */
   #portions: PublishingPortions | undefined;
+  #advertised: Advertised;
   #instances: readonly InstanceEntry[] = [];
   #failing: readonly string[] = [];
   #maintenance: string | undefined;
@@ -81,6 +83,7 @@ export class MeshNode<Instance extends LocalInstance> {
   constructor(seams: NodeSeams<Instance>, settings: NodeSettings, listener: NodeListener) {
     this.#clock = seams.clock;
     this.#settings = settings;
+    this.#advertised = settings;
     this.#listener = listener;
     this.#questions = seams.questions;
     this.#threads = seams.threads;
@@ -117,17 +120,18 @@ export class MeshNode<Instance extends LocalInstance> {
    * Restores what was stored, dials the seeds and the members that it remembers, and calls `done`
    * once it knows the mesh or has none to join, or with false after `timeoutMs`. Until then, a node
    * that is new to the mesh offers no instances: without the policies, they would be open to all.
+   * Seeds are "later" if the caller adds them with join(), once it has their addresses.
    */
   boot(
     stored: StoredState,
-    seeds: readonly string[],
+    seeds: readonly string[] | "later",
     timeoutMs: number,
     done: (hasJoined: boolean) => void,
   ): void {
-    const isAlone = seeds.length + stored.peers.length === 0;
+    const isAlone = seeds !== "later" && seeds.length + stored.peers.length === 0;
     this.#restorePolicies(stored.policies);
     this.#isUninformed = !isAlone && stored.peers.length === 0;
-    this.control.start(seeds);
+    this.control.start(seeds === "later" ? [] : seeds);
     this.setInstances(this.#instances, this.#failing, this.#maintenance);
     for (const message of stored.documents) {
       if (this.control.restore(message) !== "applied") this.#listener.onObsolete?.(message);
@@ -222,7 +226,8 @@ export class MeshNode<Instance extends LocalInstance> {
   }
 
   #publish(): void {
-    const { name, bind, link, zone, region, labels, version } = this.#settings;
+    const { name, zone, region, labels, version } = this.#settings;
+    const { bind, link } = this.#advertised;
     const { certificate } = this.#data;
     const all = [...this.#instances, ...this.actors.hostings.entries()];
     const instances = this.#isUninformed ? [] : all;
@@ -240,10 +245,24 @@ export class MeshNode<Instance extends LocalInstance> {
     });
   }
 
+  /** Tells the mesh where it now reaches this node. */
+  moveTo(advertised: Advertised): void {
+    this.#advertised = advertised;
+    this.control.withMembership((membership, now, output) =>
+      membership.moveTo(advertised.bind, now, output),
+    );
+    this.#publish();
+  }
+
+  /** Dials a seed, and again whenever it has not led to a member. */
   join(address: string): void {
     this.control.withMembership((membership, now, output) =>
       membership.addSeeds([address], now, output),
     );
+  }
+
+  removeSeed(address: string): void {
+    this.control.withMembership((membership) => membership.removeSeeds([address]));
   }
 
   /** Removes a member that is dead or has left; false if it is neither. */
@@ -328,6 +347,7 @@ export class MeshNode<Instance extends LocalInstance> {
       onMemberEvent: (event) => {
         if (event.kind === "dead") this.links.failPeer(event.peer, "its agent was declared dead");
         if (event.kind === "left") this.links.closePeer(event.peer, "its agent left the mesh");
+        if (event.hasMoved === true) this.links.retirePeer(event.peer);
         listener.onMemberEvent(event);
       },
       onDocument: (owner, message, part) => listener.onDocument(owner, message, part),

@@ -5,6 +5,7 @@
 import type { Finding } from "./contract.ts";
 import { type Facts, type FindingsOf, isSilent } from "./facts.ts";
 import { formatDuration, listNames, plural } from "./format.ts";
+import type { Part } from "./part.ts";
 import { isCut } from "./tally.ts";
 
 /** Probes that get lost for a shorter time are routine. */
@@ -21,8 +22,9 @@ interface Cut {
 }
 
 export const reachFindings: FindingsOf = (facts) => {
-  const findings: Finding[] = [];
-  let left = cutsOf(facts);
+  const findings = [...facts.parts.values()].flatMap((part) => misaddressed(part, facts));
+  const told = new Set(findings.map(({ node }) => node));
+  let left = cutsOf(facts).filter(({ from, to }) => !told.has(from) && !told.has(to));
   while (left.length > 0) {
     const subject = mostCutOff(left);
     const own = left.filter(({ from, to }) => from === subject || to === subject);
@@ -31,6 +33,28 @@ export const reachFindings: FindingsOf = (facts) => {
   }
   return findings;
 };
+
+/** A node knows that its peers cannot dial it, and has the more exact remedy. */
+function misaddressed({ name, condition, missed }: Part, { at }: Facts): Finding[] {
+  const all = missed === 0 ? (condition?.unreached ?? []) : [];
+  const [first] = all;
+  if (first === undefined) return [];
+  const failures = all.map(({ address, why }) => `${address} (${why})`);
+  return [
+    {
+      id: `unreachable_node ${name}`,
+      rule: "unreachable_node",
+      node: name,
+      service: null,
+      level: "warning",
+      since: at,
+      title: `${first.from} cannot reach ${name}`,
+      brief: `${name}: not reachable from ${first.from}`,
+      reason: `It advertises ${listNames(failures)}. Only connections that it opens itself work.`,
+      remedy: `On ${name}: ${[...new Set(all.map(({ remedy }) => remedy))].join("; ")}`,
+    },
+  ];
+}
 
 /** Some nodes do not reach it, but others do: so it is not silent. */
 export function isDetoured(node: string, { parts }: Facts): boolean {

@@ -53,6 +53,15 @@ export interface BrokenInstance {
   readonly state: "open" | "half-open";
 }
 
+/** An address that an agent advertises, and that its peers have dialled in vain. */
+export interface UnreachedAddress {
+  readonly address: string;
+  /** The names of those peers, as a phrase. */
+  readonly from: string;
+  readonly why: string;
+  readonly remedy: string;
+}
+
 /** The current condition of an agent. */
 export interface Condition {
   readonly wallMs: number;
@@ -65,6 +74,8 @@ export interface Condition {
   readonly descriptorsMax: number;
   /** Why it is not ready; "" if it is. */
   readonly unready: string;
+  /** Absent from reports of earlier releases. */
+  readonly unreached?: readonly UnreachedAddress[];
   /** Members that it does not consider alive. */
   readonly doubts: readonly Doubt[];
   /** Members that only others reach, and for how long. */
@@ -198,6 +209,7 @@ const breaker = row<BrokenInstance>({
   instance: text,
   state: oneOf("open", "half-open"),
 });
+const unreached = row<UnreachedAddress>({ address: text, from: text, why: text, remedy: text });
 const detour = row({ agent: text, ms: count });
 const waiting = row({ agent: text, count });
 const activations = row({ service: text, instance: text, count });
@@ -230,6 +242,7 @@ const readReport = row<AgentReport>({
   descriptors: or(count, 0),
   descriptorsMax: or(count, 0),
   unready: or(text, ""),
+  unreached: or(listOf(unreached, ROWS_MAX), []),
   doubts: or(listOf(doubt, ROWS_MAX), []),
   detours: or(listOf(detour, ROWS_MAX), []),
   breakers: or(listOf(breaker, ROWS_MAX), []),

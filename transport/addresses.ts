@@ -86,24 +86,54 @@ function isIn(list: BlockList, address: string): boolean {
 }
 
 /**
- * The host at which others reach a listener bound to `host`. For "all interfaces" this is the first
- * external address, preferably IPv4, or loopback if there is none.
+ * The host at which others reach a listener bound to `host`. For "all interfaces" this is the most
+ * likely of its addresses, or loopback if there is none.
  */
 export function reachableHost(host: string): string {
   if (!isUnspecified(host)) return host;
-  const outward = Object.values(networkInterfaces())
-    .flatMap((entries) => entries ?? [])
-    .filter((entry) => !entry.internal && !entry.address.startsWith("fe80:"));
-  const first = outward.find((entry) => entry.family === "IPv4");
-  if (first !== undefined) return first.address;
-  const second = isIPv6(host) ? outward.find((entry) => entry.family === "IPv6") : undefined;
-  return second?.address ?? (isIPv4(host) ? "127.0.0.1" : "::1");
+  return outwardHosts().find((each) => isIPv6(host) || isIPv4(each)) ?? "127.0.0.1";
+}
+
+/** The link that `dns setup` adds for systemd-resolved; it leads nowhere. */
+const DNS_LINK = "grapevine0";
+/** Interfaces that usually lead only to this host's own containers and virtual machines. */
+const INWARD = /^(?:docker|br-|virbr|veth|cni|podman|lx[cd]br|incusbr|vboxnet|vmnet|kube-|lo)/;
+
+/**
+ * The addresses at which other hosts may reach this one, the most likely first. Link-local IPv6
+ * addresses are left out, because they mean nothing without the dialer's zone.
+ */
+export function outwardHosts(interfaces = networkInterfaces()): string[] {
+  return Object.entries(interfaces)
+    .filter(([name]) => name !== DNS_LINK)
+    .flatMap(([name, entries = []]) =>
+      entries.map(({ address }) => {
+        const isUnlikely = INWARD.test(name) || isIn(LOCAL_SCOPE, address);
+        return { address, rank: (isUnlikely ? 2 : 0) + (isIPv4(address) ? 0 : 1) };
+      }),
+    )
+    .filter(
+      ({ address }) => !isLoopback(address) && (isIPv4(address) || !isIn(LOCAL_SCOPE, address)),
+    )
+    .sort((one, other) => one.rank - other.rank)
+    .map(({ address }) => address);
+}
+
+/** An address of a socket as the host's interfaces list it: IPv4 is not mapped into IPv6. */
+export function plainHost(address: string): string {
+  return isIPv6(address) ? (mappedIPv4(address) ?? withoutZone(address)) : address;
+}
+
+/** The host on which a listener accepts IPv4 and, if this host has it, IPv6. */
+export function everyInterface(): string {
+  const own = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
+  return own.some(({ family }) => family === "IPv6") ? "::" : "0.0.0.0";
 }
 
 /** True if dialling `host` on this machine reaches a listener bound to `bound`. */
 export function isBoundTo(host: string, bound: string): boolean {
   if (host === bound) return true;
-  if (!isUnspecified(bound)) return false;
+  if (!isUnspecified(bound) || (isIPv4(bound) && isIPv6(host))) return false;
   const own = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
   return isLoopback(host) || own.some(({ address }) => address === host);
 }

@@ -7,6 +7,7 @@ import type { DecisionRecord } from "../../core/record.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { Millis, NodeId, ServiceKey, WallMillis } from "../../core/types.ts";
 import type { InstanceView, MeshView } from "../../core/view.ts";
+import type { UnreachedAddress } from "../../observe/report.ts";
 import type { DataLoop } from "../../transport/loop/data-loop.ts";
 import type { WorkloadAccounts } from "../identity/workloads.ts";
 import type { Forward } from "../listeners/service-listener.ts";
@@ -48,6 +49,10 @@ export interface NodeStatus {
     readonly dns: string;
     readonly socket: string;
   };
+  /** HOST:PORT at which this agent tells its peers to reach it. */
+  readonly advertised?: { readonly bind: string; readonly link: string };
+  /** Those of the two that its peers have dialled in vain. */
+  readonly unreached?: readonly UnreachedAddress[];
   /**
    * The block of virtual addresses, or "off". `problems`: names whose address does not work, and
    * why.

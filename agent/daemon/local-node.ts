@@ -79,6 +79,8 @@ function status(agent: Agent): NodeStatus {
   const { node, trust, expiry, maintenance, data, dataPlane } = agent.parts;
   const { id, name } = trust.identity;
   const self = node.view().members.get(id);
+  const { addressing } = agent.parts.planes;
+  const { bind, link } = addressing.advertised;
   return {
     pid: process.pid,
     name,
@@ -93,6 +95,8 @@ function status(agent: Agent): NodeStatus {
     maintenance: maintenance.list(),
     links: data().links,
     addresses: agent.addresses(),
+    advertised: { bind, link },
+    unreached: addressing.unreached(),
     vip: agent.parts.names.status(),
     encryption: encryption(),
     dataLoop: dataPlane.dataLoop,
@@ -129,14 +133,14 @@ function refuseConflict(
 }
 
 async function join(agent: Agent, address: string): Promise<void> {
-  const { node, dials } = agent.parts;
+  const { node, dials, planes } = agent.parts;
   for (const { bind, state, self } of node.view().members.values()) {
     if (bind !== address || state !== "alive") continue;
     if (self) throw new GrapevineError("join_failed", `${address} is this agent itself`);
     return;
   }
   const answered = dials.answer(address);
-  node.join(address);
+  planes.addressing.join(address);
   await answered;
 }
 

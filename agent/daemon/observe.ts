@@ -27,13 +27,15 @@ const CLONE_UPTIME_MS = 30_000;
 
 /** `ports` are opened after the node was created. */
 export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeListener {
-  const { log, events, registry, meshCache, dials, refusals, clock, state } = parts;
+  const { log, events, registry, meshCache, state } = parts;
   const { roster } = parts.observation;
   const access = observeAccess(registry, log.component("policies"));
   const membership = log.component("membership");
-  const dialLog = new DialLog(membership);
   const members = new MemberLog(log);
   const viewEvents = createViewEvents(parts, members);
+  const { addressing } = parts.planes;
+  const onDialed = observeDials(parts);
+  addressing.onNameDialed = onDialed;
   return {
     onView: (view, former) => {
       members.onView(view);
@@ -50,6 +52,7 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
       const isSilence = event.kind === "suspect" || event.kind === "dead";
       if (!isSilence || !viewEvents.isDismissed(event.peer)) members.onEvent(event);
       if (event.kind === "duplicate_identity") onDuplicate(parts);
+      if (event.kind === "joined") addressing.onMemberJoined();
       if (event.kind === "forgotten") meshCache.forget(event.peer);
     },
     onLinkEvent: (event) => observeLink(event, members.nameOf(event.peer), events, log),
@@ -67,14 +70,8 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
       if (report.kind === "duplicate_identity") onDuplicate(parts);
     },
     onDialed: (address, failure) => {
-      refusals.onDialed(address, failure, clock.now());
-      if (failure === undefined) {
-        dials.onConnected(address);
-        dialLog.onConnected(address);
-      } else {
-        dials.onFailed(address, failure);
-        dialLog.onFailed(address, failure);
-      }
+      onDialed(address, failure);
+      addressing.onDialed(address, failure);
     },
     onRecord: afterTurn(recordReader(parts)),
     onAccess: access.onVerdict,
@@ -85,6 +82,20 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
       log
         .component("actors")
         .error({ err: thrown }, `a timer or onStop hook of ${type}/${key} threw`),
+  };
+}
+
+function observeDials({ log, dials, refusals, clock }: EarlyParts): NodeListener["onDialed"] {
+  const dialLog = new DialLog(log.component("membership"));
+  return (address, failure) => {
+    refusals.onDialed(address, failure, clock.now());
+    if (failure === undefined) {
+      dials.onConnected(address);
+      dialLog.onConnected(address);
+    } else {
+      dials.onFailed(address, failure);
+      dialLog.onFailed(address, failure);
+    }
   };
 }
 

@@ -4,7 +4,13 @@
  */
 
 import type { Logger } from "pino";
-import { formatHostPort, parseHostPort, reachableHost } from "../../transport/addresses.ts";
+import {
+  formatHostPort,
+  isBoundTo,
+  isLoopback,
+  parseHostPort,
+  reachableHost,
+} from "../../transport/addresses.ts";
 import type { ControlEvent, RunningControlTransport } from "../../transport/control/contract.ts";
 import { createControlTransport } from "../../transport/control/control-transport.ts";
 import type { RunningLinkTransport } from "../../transport/link/link-transport.ts";
@@ -18,12 +24,14 @@ import type { DataPlane } from "../threads/data-plane.ts";
 import { DataThreads } from "../threads/data-threads.ts";
 import { MainThreadPlane } from "../threads/main-thread-plane.ts";
 import { countThreads, thisHost } from "../threads/thread-count.ts";
+import { Addressing } from "./addressing.ts";
 
 export interface Planes {
   readonly control: RunningControlTransport;
   readonly links: RunningLinkTransport;
-  /** HOST:PORT of the link port, as announced to other members. */
+  /** HOST:PORT of the link port, as first announced to other members. */
   readonly linkAdvertised: string;
+  readonly addressing: Addressing;
 }
 
 /** Rejects with `address_in_use` or `config_invalid`. */
@@ -47,6 +55,13 @@ export async function openPlanes(
   dataPlane: DataPlane,
 ): Promise<Planes> {
   const { identity, mesh, checkPeer } = trust;
+  const openingLinks = dataPlane.openLinks({
+    privateKey: identity.privateKey,
+    certificate: identity.certificate,
+    trustDomain: mesh,
+    check: checkPeer,
+    report: (event) => logLinks(log.component("links"), event),
+  });
   const opening = await Promise.allSettled([
     listenAt(config.bind, "--bind", (host, port) =>
       createControlTransport({
@@ -55,30 +70,34 @@ export async function openPlanes(
         ...(config.advertise === undefined ? {} : { advertise: config.advertise }),
         check: checkPeer,
         topics,
+        testLink: async (address, peer) => (await openingLinks).test(address, peer),
         report: (event) => logControl(log.component("control"), event),
       }),
     ),
-    dataPlane.openLinks({
-      privateKey: identity.privateKey,
-      certificate: identity.certificate,
-      trustDomain: mesh,
-      check: checkPeer,
-      report: (event) => logLinks(log.component("links"), event),
-    }),
+    openingLinks,
   ]);
   const [control, links] = opening;
   if (control.status === "fulfilled" && links.status === "fulfilled") {
-    const linkAdvertised = config.linkAdvertise ?? reachable(links.value.address);
-    return { control: control.value, links: links.value, linkAdvertised };
+    const linkAdvertised = config.linkAdvertise ?? reachable(links.value.address, control.value);
+    const planes = { control: control.value, links: links.value, linkAdvertised };
+    const logger = log.component("membership");
+    return {
+      ...planes,
+      addressing: new Addressing({ config, isDev: identity.dev, logger, planes }),
+    };
   }
   if (control.status === "fulfilled") await control.value.stop();
   if (links.status === "fulfilled") await links.value.close();
   throw control.status === "rejected" ? control.reason : (links as PromiseRejectedResult).reason;
 }
 
-function reachable(address: string): string {
+/** If the control plane advertises an address of this host, that is the best guess for links, too. */
+function reachable(address: string, control: RunningControlTransport): string {
   const parsed = parseHostPort(address);
-  return parsed === undefined ? address : formatHostPort(reachableHost(parsed.host), parsed.port);
+  if (parsed === undefined) return address;
+  const { host = "" } = parseHostPort(control.advertised) ?? {};
+  const isShared = !isLoopback(host) && isBoundTo(host, parsed.host);
+  return formatHostPort(isShared ? host : reachableHost(parsed.host), parsed.port);
 }
 
 function logControl(logger: Logger, event: ControlEvent): void {

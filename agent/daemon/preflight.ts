@@ -4,14 +4,13 @@
  * the seeds it tests. It can run while the agent itself is running.
  */
 
-import { lookup } from "node:dns/promises";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
-import { networkInterfaces, tmpdir } from "node:os";
+import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
 import type { CloseReason } from "../../core/seams.ts";
-import { formatHostPort, parseHostPort } from "../../transport/addresses.ts";
+import { formatHostPort, isBoundTo, parseHostPort } from "../../transport/addresses.ts";
 import { createControlTransport } from "../../transport/control/control-transport.ts";
 import { DnsServer } from "../../transport/dns/dns-server.ts";
 import { canDuplicateDescriptors } from "../../transport/duplicate-descriptor.ts";
@@ -24,7 +23,10 @@ import type { AgentConfig, ListenAddress } from "../config/config.ts";
 import { establishTrust, type Trust } from "../identity/trust.ts";
 import { listenAt } from "../listeners/listen.ts";
 import { socketUnitAddress, unsharable } from "../systemd.ts";
+import { addressesOf } from "./addressing.ts";
 import { explain } from "./join-attempts.ts";
+
+const SEED_ADDRESSES_MAX = 8;
 
 export interface Preflight {
   /** What would keep the agent from starting or joining, one line each. */
@@ -164,19 +166,19 @@ async function checkSeeds(config: AgentConfig, trust: Trust): Promise<Preflight>
     report: () => {},
   });
   try {
-    const isForeign = await Promise.all(
-      config.join.map(async (address) => !(await isOwn(address, config))),
+    const tried = await Promise.all(
+      config.join.map((seed) =>
+        trySeed(seed, config, (address) => transport.tryHandshake(address)),
+      ),
     );
-    const seeds = config.join.filter((_, index) => isForeign[index]);
-    const failures = await Promise.all(seeds.map((address) => transport.tryHandshake(address)));
+    const results = tried.flat();
     const describe = (isRefusal: boolean) =>
-      seeds.flatMap((address, index) => {
-        const failure = failures[index];
+      results.flatMap(({ label, failure }) => {
         if (failure === undefined || isRefused(failure) !== isRefusal) return [];
-        return [`--join ${address}: ${explain(failure)}`];
+        return [`--join ${label}: ${explain(failure)}`];
       });
     const unreachable = describe(false);
-    const isAlone = unreachable.length > 0 && unreachable.length === seeds.length;
+    const isAlone = unreachable.length > 0 && unreachable.length === results.length;
     const advice = "no seed answers; this is normal only for the first host of a mesh";
     return { problems: describe(true), warnings: [...unreachable, ...(isAlone ? [advice] : [])] };
   } finally {
@@ -189,14 +191,30 @@ function isRefused({ kind }: CloseReason): boolean {
   return kind === "rejected";
 }
 
+/** Tries the addresses of a seed. Of a name that answers somewhere, only refusals are of interest. */
+async function trySeed(
+  seed: string,
+  config: AgentConfig,
+  shake: (address: string) => Promise<CloseReason | undefined>,
+): Promise<{ readonly label: string; readonly failure: CloseReason | undefined }[]> {
+  if (seed === config.advertise) return [];
+  const resolved = await addressesOf(seed);
+  if ("kind" in resolved) return [{ label: seed, failure: resolved }];
+  const others = resolved.filter((address) => !isOwn(address, config)).slice(0, SEED_ADDRESSES_MAX);
+  const results = await Promise.all(
+    others.map(async (address) => {
+      const label = resolved.length === 1 ? seed : `${seed} (${address})`;
+      return { label, failure: await shake(address) };
+    }),
+  );
+  if (results.every(({ failure }) => failure !== undefined)) return results;
+  return results.filter(({ failure }) => failure === undefined || isRefused(failure));
+}
+
 /** Hosts that share a configuration list themselves among the seeds. */
-async function isOwn(address: string, { bind, advertise }: AgentConfig): Promise<boolean> {
-  if (address === advertise) return true;
+function isOwn(address: string, { bind, advertise }: AgentConfig): boolean {
   const seed = parseHostPort(address);
-  if (seed === undefined || seed.port !== bind.port) return false;
-  const found = await lookup(seed.host, { all: true }).catch(() => []);
-  const own = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
-  return found.some((one) => own.some((other) => other.address === one.address));
+  return address === advertise || (seed?.port === bind.port && isBoundTo(seed.host, "::"));
 }
 
 function firstLine(text: string): string {

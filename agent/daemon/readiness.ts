@@ -38,6 +38,7 @@ export function readinessOf(parts: Watched, isStarted: boolean): Readiness {
     isStarted ? undefined : "the agent is starting",
     node.isLeaving ? "draining" : undefined,
     expiry.isOver ? "certificate expired" : undefined,
+    node.control.absence,
     fault === undefined ? undefined : `cannot write to the data directory: ${fault}`,
     // A single misconfigured peer must not make an agent unready that works with the others, and a peer
     // that refuses an expired certificate adds nothing to the line above.

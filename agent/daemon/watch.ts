@@ -35,6 +35,7 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
     delays,
     descriptors: descriptorReader(),
     reasons: () => readinessOf({ ...parts, node }, true).reasons,
+    unreached: () => parts.planes.addressing.unreached(),
   };
   const asker: Asker = {
     clock,

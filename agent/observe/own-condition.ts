@@ -5,7 +5,7 @@ import type { Millis } from "../../core/types.ts";
 import type { LocalInstance, MeshView } from "../../core/view.ts";
 import type { DataSnapshot } from "../../node/data-node.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
-import type { BrokenInstance, Condition, Doubt } from "../../observe/report.ts";
+import type { BrokenInstance, Condition, Doubt, UnreachedAddress } from "../../observe/report.ts";
 import { nameOfMember } from "../../observe/surroundings.ts";
 import type { DescriptorUse } from "../telemetry/descriptors.ts";
 
@@ -41,6 +41,7 @@ export interface ConditionSources {
   readonly descriptors: (() => DescriptorUse) | undefined;
   /** Why the agent is not ready. */
   readonly reasons: () => readonly string[];
+  readonly unreached: () => readonly UnreachedAddress[];
 }
 
 export function ownCondition(sources: ConditionSources): Condition {
@@ -72,6 +73,7 @@ export function ownCondition(sources: ConditionSources): Condition {
     descriptors: use?.open ?? 0,
     descriptorsMax: use?.max ?? 0,
     unready: reasons().join(", "),
+    unreached: sources.unreached(),
     doubts,
     detours: detoursOf(node, view),
     breakers,

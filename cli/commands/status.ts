@@ -67,7 +67,9 @@ function rows(status: StatusShape): string[][] {
   const { vip = { block: "off", problems: [] }, encryption, dataLoop, dataThreads } = status;
   const hasExpired = Date.parse(certificateExpiresAt) <= Date.now();
   const notReady = ["not ready", ...reasons].join(": ");
-  const state = status.draining ? "leaving" : status.ready ? "ready" : notReady;
+  const { advertised, unreached = [] } = status;
+  const ready = unreached.length === 0 ? "ready" : "ready, but its peers cannot reach it";
+  const state = status.draining ? "leaving" : status.ready ? ready : notReady;
   const counts = Object.entries(members)
     .filter(([word, count]) => count > 0 || !RARE_STANDINGS.includes(word))
     .map(([word, count]) => `${count} ${word}`);
@@ -78,6 +80,10 @@ function rows(status: StatusShape): string[][] {
     ],
     ["id", status.id],
     ["state", state],
+    ...unreached.flatMap(({ address, from, why, remedy }) => [
+      ["unreachable", `at ${address} from ${from}: ${why}`],
+      ["", remedy],
+    ]),
     ...maintenance.map(({ service, instance, reason }) => {
       const what = service === null ? "this host" : `${service}/${instance}`;
       return ["maintenance", reason === "" ? what : `${what}: ${reason}`];
@@ -89,6 +95,10 @@ function rows(status: StatusShape): string[][] {
     ...(status.zone === "" ? [] : [["zone", status.zone]]),
     ...(status.region === "" ? [] : [["region", status.region]]),
     ...Object.entries(addresses),
+    ...(advertised === undefined ||
+    (advertised.bind === addresses.bind && advertised.link === addresses.link)
+      ? []
+      : [["advertised", `${advertised.bind}, link ${advertised.link}`]]),
     ["vip", vip.block],
     ...vip.problems.map((problem) => ["", problem]),
     ...(encryption?.library === "portable"

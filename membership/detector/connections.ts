@@ -56,7 +56,7 @@ export interface ConnectionParts {
   readonly random: Random;
   readonly self: NodeId;
   readonly selfSlot: number;
-  readonly ownBind: string;
+  readonly ownBind: () => string;
   readonly members: Members;
   readonly observers: Observers;
   readonly peers: Peers;
@@ -95,6 +95,18 @@ export class Connections {
   addSeeds(addresses: readonly string[], now: Millis): void {
     for (const address of addresses) this.#seeds.add(address, now);
     this.#maintainAt = now;
+  }
+
+  removeSeeds(addresses: readonly string[]): void {
+    for (const address of addresses) this.#seeds.remove(address);
+  }
+
+  /** Failures at this node's old address say nothing about the new one. */
+  onMoved(now: Millis): void {
+    this.#attempts.clear();
+    this.#deadRetries = 0;
+    this.#deadRetryAt = now;
+    this.#soon(now);
   }
 
   /** All members are new, so dials are spread over the next second. */
@@ -170,7 +182,7 @@ export class Connections {
   dial(slot: number, now: Millis, out: MembershipOutput): void {
     const address = this.#addressOf(slot);
     const id = this.#parts.members.registry.idOf(slot);
-    if (address === "" || address === this.#parts.ownBind) return;
+    if (address === "" || address === this.#parts.ownBind()) return;
     if (this.#dials.has(address)) return;
     this.#dials.set(address, { expect: id, startedAt: now });
     out.dial(address, id);
@@ -282,7 +294,7 @@ export class Connections {
     const isSettled = (peer: NodeId) => peer === self || this.#isPresentMember(peer);
     const isHurried = !this.#hasEnough();
     for (const address of this.#seeds.due(isHurried, isSettled, random, now)) {
-      if (address === ownBind || this.#dials.has(address)) continue;
+      if (address === ownBind() || this.#dials.has(address)) continue;
       this.#dials.set(address, { expect: undefined, startedAt: now });
       out.dial(address, undefined);
     }
@@ -303,7 +315,7 @@ export class Connections {
         continue;
       }
       const attempt = this.#attemptAt(id, now);
-      if (attempt.nextAt > now || address === ownBind || this.#dials.has(address)) continue;
+      if (attempt.nextAt > now || address === ownBind() || this.#dials.has(address)) continue;
       this.#candidateAt = (now + MAINTAIN_MS) as Millis;
       this.#dials.set(address, { expect: id, startedAt: now });
       out.dial(address, id);

@@ -69,7 +69,7 @@ export class Ledger {
   readonly beliefs: Beliefs;
   readonly #events: MemberEvents;
   readonly #hearsay: Hearsay;
-  readonly #refutation: Refutation;
+  readonly refutation: Refutation;
   readonly #waiting: Waiting;
 
   constructor(parts: LedgerParts) {
@@ -78,7 +78,7 @@ export class Ledger {
     this.#hearsay = new Hearsay(parts);
     this.beliefs = new Beliefs({ ...parts, hearsay: this.#hearsay, events: this.#events });
     this.#waiting = new Waiting(parts);
-    this.#refutation = new Refutation({
+    this.refutation = new Refutation({
       ...parts,
       events: this.#events,
       isFromMember: (accusation) => this.#hearsay.isFromMember(accusation),
@@ -109,7 +109,7 @@ export class Ledger {
 
   /** True while this node is accused but waits to refute until its own network is healthy. */
   get isHeldBack(): boolean {
-    return this.#refutation.isHeldBack;
+    return this.refutation.isHeldBack;
   }
 
   ingest(wire: Uint8Array, from: NodeId, via: Via, now: Millis, out: MembershipOutput): Ingested {
@@ -120,8 +120,8 @@ export class Ledger {
     const verified = () => known !== undefined || isAuthentic(record, verifier);
     if (record.subject === signer.id) {
       return record.kind === "announcement"
-        ? this.#refutation.onAnnouncement(record, verified, now, out)
-        : this.#refutation.onAccusation(record, verified, now, out);
+        ? this.refutation.onAnnouncement(record, verified, now, out)
+        : this.refutation.onAccusation(record, verified, now, out);
     }
     if (!this.#waiting.mustWait(record)) return this.#weigh(record, verified, from, via, now, out);
     if (this.#waiting.has(record)) return "known";
@@ -289,7 +289,8 @@ export class Ledger {
         this.beliefs.show(slot, undefined, "this node still hears from it", now, out);
       else if (members.isNews(belief)) this.beliefs.adopt(belief, undefined, false, now, out);
     }
-    this.#refutation.onTick(now, out);
+    this.refutation.onTick(now, out);
+    this.refutation.checkRival(now, out);
     for (const member of this.#waiting.takeMoving()) this.#resume(member, now, out);
     this.#reviewSuspicions(now, out);
     members.expire(now);

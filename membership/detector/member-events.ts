@@ -42,7 +42,10 @@ export class MemberEvents {
     if (announcement === undefined || announcement.subject === self) return;
     const kind = kindOf(change, members.rank(slot));
     if (kind === undefined) return;
-    this.emit(kind, announcement.subject, members.life(slot) ?? announcement, why, now, out);
+    const life = members.life(slot) ?? announcement;
+    const { replaced } = change;
+    const hasMoved = replaced?.nonce === announcement.nonce && replaced.bind !== announcement.bind;
+    this.emit(kind, announcement.subject, life, why, now, out, hasMoved);
   }
 
   emit(
@@ -52,8 +55,10 @@ export class MemberEvents {
     why: string,
     now: Millis,
     out: MembershipOutput,
+    hasMoved = false,
   ): void {
-    const event = { kind, peer, why, epoch, incarnation, at: now };
+    const plain = { kind, peer, why, epoch, incarnation, at: now };
+    const event = hasMoved ? { ...plain, hasMoved } : plain;
     this.#parts.onEvent(event, now, out);
     out.changed(event);
   }

@@ -82,6 +82,25 @@ export class Membership {
     this.#settle(now);
   }
 
+  removeSeeds(addresses: readonly string[]): void {
+    this.#running().connections.removeSeeds(addresses);
+  }
+
+  /** Announces that other nodes now reach this one at `bind`. */
+  moveTo(bind: string, now: Millis, out: MembershipOutput): void {
+    const { own, beliefs, dissemination, connections } = this.#running();
+    if (own.current.bind === bind || this.#hasLeft) return;
+    beliefs.announce(own.moveTo(bind), now, out);
+    dissemination.sendToAll(own.current.bytes, out);
+    connections.onMoved(now);
+    this.#settle(now);
+  }
+
+  /** Why the other members hold this node for gone; undefined if it knows of no reason. */
+  get absence(): string | undefined {
+    return this.#parts?.ledger.refutation.absence;
+  }
+
   /** Learns a peer's address from disk or from a directory document. The newest address wins. */
   learnAddress(peer: NodeId, bind: string, now: Millis, _out: MembershipOutput): void {
     this.#running().connections.learnAddress(peer, bind, now);
@@ -136,6 +155,11 @@ export class Membership {
   ): void {
     if (this.#hasLeft) return;
     const { connections, verdicts, ledger } = this.#running();
+    if (expected === this.#options.self) {
+      ledger.refutation.onRivalDialFailed(address, reason, now, out);
+      this.#settle(now);
+      return;
+    }
     const slot = connections.onDialFailed(address, expected, reason, now);
     if (slot !== undefined && reason.kind === "refused") {
       ledger.confirmDoubt(slot, now, out);

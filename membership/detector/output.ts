@@ -20,6 +20,8 @@ export interface MemberEvent {
   readonly epoch: number;
   readonly incarnation: number;
   readonly at: Millis;
+  /** Set if the member's process has announced another address. */
+  readonly hasMoved?: true;
 }
 
 export interface MembershipOutput {

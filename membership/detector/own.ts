@@ -45,6 +45,12 @@ export class OwnAnnouncement {
     return this.#current;
   }
 
+  /** Creates an announcement with another address that supersedes the current one. */
+  moveTo(bind: string): Announcement {
+    this.#current = { ...this.#current, bind };
+    return this.raise(this.#current, this.#current);
+  }
+
   /** Creates an announcement that supersedes both `life` and the current one. */
   raise(life: Life, flags: { readonly leaving: boolean; readonly left: boolean }): Announcement {
     const highest = compareLives(life, this.#current) > 0 ? life : this.#current;

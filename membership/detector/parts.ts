@@ -60,7 +60,10 @@ export function createParts(options: MembershipOptions, common: SharedParts, now
   const observers = new Observers(members, selfSlot, config.observers);
   const own = new OwnAnnouncement(signer, { epoch, nonce, bind });
   const shared = { ...common, config, random, members, observers };
-  const connections = new Connections({ ...shared, self, selfSlot, ownBind: bind }, now);
+  const connections = new Connections(
+    { ...shared, self, selfSlot, ownBind: () => own.current.bind },
+    now,
+  );
   const ledger = new Ledger({
     ...shared,
     signer,

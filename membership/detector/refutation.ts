@@ -5,7 +5,11 @@
  * while (see damping.ts). And an accuser that other members ignore, because it is not a present
  * member or was already contradicted twice, is answered at most once a second: each refutation is
  * spread through the whole mesh.
+ *
+ * Another live process with this node's key, a rival, is not superseded, because that contest would
+ * never end. This node takes its identity back once the rival has left or no longer answers.
  */
+import type { CloseReason } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import type { Awareness } from "./awareness.ts";
 import { Contradictions } from "./contradictions.ts";
@@ -22,6 +26,8 @@ const HELD_BACK_MS_MAX = 600_000;
 const REST_MS = 2_000;
 /** Minimum interval between refutations of accusers that other members ignore. */
 const IGNORED_ACCUSER_INTERVAL_MS = 1_000;
+/** A rival's address is dialled at this interval, to learn whether it is still running. */
+const RIVAL_CHECK_MS = 5_000;
 
 interface Answer {
   /** The life to supersede. */
@@ -31,6 +37,7 @@ interface Answer {
   readonly earliestAt: Millis;
   readonly latestAt: Millis;
   readonly isCredible: boolean;
+  readonly isDeath: boolean;
 }
 
 export interface RefutationParts {
@@ -54,6 +61,9 @@ export class Refutation {
   #answeredAt: Millis | undefined;
   #lastAccuser: NodeId | undefined;
   #isDuplicate = false;
+  /** The newest announcement of a rival that this node has left standing. */
+  #rival: Announcement | undefined;
+  #rivalCheckAt = 0 as Millis;
 
   constructor(parts: RefutationParts) {
     this.#parts = parts;
@@ -62,6 +72,17 @@ export class Refutation {
   /** True while this node is accused but waits to refute until its own network is healthy. */
   get isHeldBack(): boolean {
     return this.#answer !== undefined && this.#answer.healthyMs > 0;
+  }
+
+  /** Why the other members hold this node for gone, as far as it knows; undefined if they do not. */
+  get absence(): string | undefined {
+    const rival = this.#standingRival();
+    if (rival?.leaving === true)
+      return `a copy of this agent at ${rival.bind} is leaving in its name`;
+    const answer = this.#answer;
+    const isDead =
+      answer?.isDeath === true && compareLives(answer.life, this.#parts.own.current) >= 0;
+    return isDead ? "the other members have declared it dead" : undefined;
   }
 
   onAccusation(
@@ -80,7 +101,10 @@ export class Refutation {
     if (current.left || accuser === subject) return "known";
     const isPresent = this.#parts.isFromMember(accusation);
     const isCredible = isPresent && !this.#contradictions.isDiscredited(accuser, subject, now);
-    if (this.#isCovered(accusation, isCredible)) return "known";
+    if (this.#isCovered(accusation, isCredible)) {
+      this.#noteDeath(accusation, isAuthentic);
+      return "known";
+    }
     if (!isAuthentic()) return "forged";
     if (isPresent) this.#countAgainstHealth(accuser);
     const healthyMs = isPresent ? this.#damping.healthyMs(verdict, accuser, now) : 0;
@@ -106,15 +130,51 @@ export class Refutation {
     if (compareLives(announcement, own.current) < 0) return "stale";
     if (!isAuthentic()) return "forged";
     const origin = own.judgeForeign(announcement, now);
-    if (this.#isDuplicate) return "known";
-    if (origin === "past") {
+    if (announcement.left) this.#isDuplicate = false;
+    if (announcement.left || (origin === "past" && !this.#isDuplicate)) {
       this.#goBeyond(announcement, now, out);
       return "news";
     }
+    this.#noteRival(announcement, now);
+    if (this.#isDuplicate) return "known";
     this.#isDuplicate = true;
     const why = `another process uses this identity at ${announcement.bind}`;
     events.emit("duplicate_identity", announcement.subject, announcement, why, now, out);
     return "known";
+  }
+
+  /** Dials the rival from time to time. While it runs, it refuses the dial. */
+  checkRival(now: Millis, out: MembershipOutput): void {
+    const rival = this.#standingRival();
+    if (rival === undefined || now < this.#rivalCheckAt) return;
+    this.#rivalCheckAt = (now + RIVAL_CHECK_MS) as Millis;
+    if (rival.bind !== this.#parts.own.current.bind) out.dial(rival.bind, rival.subject);
+    // At this node's own address a rival cannot be tested, and only its leaving does harm.
+    else if (rival.leaving) this.#goBeyond(rival, now, out);
+  }
+
+  onRivalDialFailed(
+    address: string,
+    reason: CloseReason,
+    now: Millis,
+    out: MembershipOutput,
+  ): void {
+    const rival = this.#standingRival();
+    if (rival?.bind !== address || reason.kind === "rejected") return;
+    this.#isDuplicate = false;
+    this.#goBeyond(rival, now, out);
+  }
+
+  #noteRival(announcement: Announcement, now: Millis): void {
+    const known = this.#standingRival();
+    if (known === undefined) this.#rivalCheckAt = (now + RIVAL_CHECK_MS) as Millis;
+    if (known === undefined || compareLives(announcement, known) > 0) this.#rival = announcement;
+  }
+
+  #standingRival(): Announcement | undefined {
+    const rival = this.#rival;
+    const stands = rival !== undefined && compareLives(rival, this.#parts.own.current) >= 0;
+    return stands ? rival : undefined;
   }
 
   /** Sends the pending refutation when it is due. */
@@ -131,6 +191,13 @@ export class Refutation {
   #isCovered(life: Life, isCredible: boolean): boolean {
     if (this.#answer === undefined || compareLives(life, this.#answer.life) > 0) return false;
     return this.#answer.isCredible || !isCredible;
+  }
+
+  /** The suspicion whose refutation is pending may have become a death. */
+  #noteDeath({ verdict }: Accusation, isAuthentic: () => boolean): void {
+    const answer = this.#answer;
+    if (verdict === "suspect" || answer === undefined || answer.isDeath) return;
+    if (isAuthentic()) this.#answer = { ...answer, isDeath: true };
   }
 
   /** Repeated accusations by the same member say more about the accuser than about this node. */
@@ -157,6 +224,7 @@ export class Refutation {
       earliestAt: earliestAt as Millis,
       latestAt: waiting?.latestAt ?? ((now + HELD_BACK_MS_MAX) as Millis),
       isCredible,
+      isDeath: verdict !== "suspect" || waiting?.isDeath === true,
     };
   }
 

@@ -8,7 +8,7 @@ import type { Random } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import { backoffMs } from "./backoff.ts";
 
-const SEEDS_MAX = 64;
+const SEEDS_MAX = 256;
 const FIRST_PAUSE_MS = 250;
 const HURRIED_PAUSE_MS_MAX = 2_000;
 
@@ -35,6 +35,10 @@ export class Seeds {
     } else if (this.#byAddress.size < SEEDS_MAX) {
       this.#byAddress.set(address, { peer: undefined, failures: 0, nextAt: now });
     }
+  }
+
+  remove(address: string): void {
+    this.#byAddress.delete(address);
   }
 
   has(address: string): boolean {

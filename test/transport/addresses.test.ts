@@ -5,6 +5,7 @@ import {
   fromMultiaddrText,
   isLoopback,
   isUnspecified,
+  outwardHosts,
   parseHostPort,
   reachableHost,
   toMultiaddrText,
@@ -111,4 +112,19 @@ describe("an address", () => {
     expect(fromMultiaddrText("/ip4/1.2.3.4/tcp/5/p2p/12D3")).toBe("1.2.3.4:5");
     expect(fromMultiaddrText("/unix/tmp")).toBeUndefined();
   });
+});
+
+it("ranks the addresses of a host by how likely other hosts reach them", () => {
+  const interfaces = Object.entries({
+    lo: ["127.0.0.1", "::1"],
+    docker0: ["172.17.0.1"],
+    grapevine0: ["169.254.77.53"],
+    eth0: ["fe80::1", "fd09::1", "169.254.1.1", "10.9.0.1"],
+  }).map(([name, all]) => [name, all.map((address) => ({ address }))]);
+  expect(outwardHosts(Object.fromEntries(interfaces))).toEqual([
+    "10.9.0.1",
+    "fd09::1",
+    "172.17.0.1",
+    "169.254.1.1",
+  ]);
 });

@@ -15,6 +15,7 @@ import {
   FRAME_PACKET,
   FrameDecoder,
 } from "./frames.ts";
+import type { SocketEnds } from "./handshakes.ts";
 import { abortConnection } from "./node.ts";
 import { reasonOf } from "./reasons.ts";
 import type { ProvedPeer } from "./secure-channel.ts";
@@ -28,6 +29,8 @@ const GOODBYE_BYTES_MAX = 1_024;
 export interface ChannelListener {
   onChannelPacket(channel: ControlChannel, packet: Uint8Array): void;
   onChannelCertificate(channel: ControlChannel, certificate: Uint8Array): void;
+  /** A frame of any other type. */
+  onChannelFrame(channel: ControlChannel, type: number, payload: Uint8Array): void;
   /** Called once. */
   onChannelClosed(channel: ControlChannel, reason: CloseReason): void;
 }
@@ -39,6 +42,10 @@ export class ControlChannel {
   readonly address: string | undefined;
   certificate: Uint8Array;
   expiresWallMs: number;
+  /** The hosts at both ends of the socket. */
+  readonly ends: SocketEnds;
+  readonly openedAt = performance.now();
+  heardAt = this.openedAt;
   readonly #stream: Stream;
   readonly #listener: ChannelListener;
   readonly #decoder = new FrameDecoder();
@@ -51,7 +58,7 @@ export class ControlChannel {
   constructor(
     connection: Connection,
     stream: Stream,
-    proved: ProvedPeer,
+    proved: ProvedPeer & { readonly ends: SocketEnds },
     address: string | undefined,
     listener: ChannelListener,
   ) {
@@ -59,6 +66,7 @@ export class ControlChannel {
     this.peer = proved.peer;
     this.certificate = proved.certificate;
     this.expiresWallMs = proved.expiresWallMs;
+    this.ends = proved.ends;
     this.address = address;
     this.#stream = stream;
     this.#listener = listener;
@@ -78,6 +86,10 @@ export class ControlChannel {
 
   send(packet: Uint8Array): void {
     this.#enqueue(encodeFrame(FRAME_PACKET, packet));
+  }
+
+  sendFrame(type: number, payload: Uint8Array): void {
+    this.#enqueue(encodeFrame(type, payload));
   }
 
   /** Sends this node's renewed certificate. */
@@ -164,6 +176,7 @@ export class ControlChannel {
   }
 
   #onMessage(event: StreamMessageEvent): void {
+    this.heardAt = performance.now();
     const chunks = event.data instanceof Uint8Array ? [event.data] : event.data;
     for (const chunk of chunks) {
       if (this.#closed) return;
@@ -186,7 +199,7 @@ export class ControlChannel {
       this.connection
         .close({ signal: AbortSignal.timeout(CLOSE_MS_MAX) })
         .catch((error: unknown) => this.#cut(error));
-    }
+    } else this.#listener.onChannelFrame(this, type, payload);
   }
 
   /** The connection or its stream has ended without a goodbye. */

@@ -4,6 +4,8 @@ import type { CloseReason, ControlTransport } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { NodeIdentity } from "../identity/node-identity.ts";
 import type { PeerCheck } from "../identity/peer-check.ts";
+import type { WantedDial } from "./dial-backs.ts";
+import type { SocketEnds } from "./handshakes.ts";
 
 export type ControlEvent =
   /** An inbound connection failed: garbage, another trust domain, or a refusal. */
@@ -31,6 +33,8 @@ export interface ControlTransportOptions {
   readonly report: (event: ControlEvent) => void;
   /** Interval for gossip repair, expired certificates and unused connections. Default 5 s. */
   readonly upkeepMs?: number;
+  /** Tests a link port for a peer that asks for it; resolves with the failure, if any. */
+  readonly testLink?: (address: string, peer: NodeId) => Promise<CloseReason | undefined>;
   /** Resolves the names that are dialled. Default: the system's resolver. */
   readonly lookup?: LookupFunction;
 }
@@ -53,8 +57,14 @@ export interface ControlSnapshot {
 export interface RunningControlTransport extends ControlTransport {
   /** HOST:PORT of the listener, with the actual port. */
   readonly address: string;
-  /** HOST:PORT for other members. */
+  /** HOST:PORT for other members, as far as it is known before the first connection. */
   readonly advertised: string;
+  /** This host's addresses beyond loopback, the most likely first. */
+  hosts(): readonly string[];
+  /** The connected peers, with the hosts at both ends of the connection in use. */
+  localEnds(): readonly (SocketEnds & { readonly peer: NodeId })[];
+  /** Asks a peer to dial this agent. Resolves with each failure or "", or with undefined for no answer. */
+  askToDial(peer: NodeId, dials: readonly WantedDial[]): Promise<readonly string[] | undefined>;
   /** Uses a renewed certificate in new handshakes, and sends it to connected peers. */
   renewCertificate(certificate: Uint8Array): void;
   /** Checks the certificates of all connections again, after roots or revocations have changed. */

@@ -10,14 +10,22 @@ import { GrapevineError } from "../../core/errors.ts";
 import { CONTROL_PACKET_BYTES_MAX } from "../../core/limits.ts";
 import type { CloseReason, ControlListener } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
-import { formatHostPort, isLoopback, parseHostPort, reachableHost } from "../addresses.ts";
+import {
+  formatHostPort,
+  isBoundTo,
+  isLoopback,
+  parseHostPort,
+  reachableHost,
+} from "../addresses.ts";
 import { noiseCrypto } from "../crypto/noise-crypto.ts";
+import { HostAddresses } from "../host-addresses.ts";
 import { type ChannelListener, ControlChannel } from "./channel.ts";
 import type {
   ControlSnapshot,
   ControlTransportOptions,
   RunningControlTransport,
 } from "./contract.ts";
+import { DialBacks, type WantedDial } from "./dial-backs.ts";
 import { Dials } from "./dials.ts";
 import { bridgeTopics } from "./gossip.ts";
 import { UPKEEP_MS } from "./gossip-settings.ts";
@@ -27,8 +35,11 @@ import { abortConnection, type ControlNode, createControlNode } from "./node.ts"
 import { PeerTable } from "./peers.ts";
 
 const PROTOCOL = "/grapevine/control/1";
+const ITSELF: CloseReason = { kind: "unreachable", detail: "it is this agent itself" };
 /** A connection without a control stream is closed after this time. */
 const IDLE_CONNECTION_MS_MAX = 10_000;
+/** After this time on a new connection, a peer is no longer expected on one to another address. */
+const ABANDONED_MS = 1_000;
 
 /** Resolves once it is listening. Throws `config_invalid` or `address_in_use`. */
 export async function createControlTransport(
@@ -47,6 +58,8 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
   readonly #peers = new PeerTable();
   readonly #dials: Dials;
   readonly #handshakes: Handshakes;
+  readonly #dialBacks = new DialBacks((peer, dial) => this.#dialBack(peer, dial));
+  readonly #hosts = new HostAddresses((host) => this.#onAddressLost(host));
   readonly #started = Promise.withResolvers<void>();
   #node: ControlNode | undefined;
   #certificate: Uint8Array;
@@ -89,15 +102,17 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
         certificate: () => this.#certificate,
         check,
         expected: (signal) => this.#dials.expected(signal),
+        isTest: (signal) => this.#dials.isTest(signal),
         onProved: (connection, proved) => this.#handshakes.onProved(connection, proved),
         onFailed: (connection, peer, failure, signal) => {
           this.#handshakes.onFailed(connection, peer, failure.reason);
-          this.#dials.onFailed(signal, failure);
+          this.#dials.onFailed(signal, peer, failure);
         },
       },
       onRawConnection: (connection) => this.#handshakes.watch(connection),
     });
     this.#node = node;
+    this.#hosts.watchFor(bind.host);
     this.address = formatHostPort(bind.host, node.port);
     const port = this.#options.advertise === undefined ? 0 : advertise.port;
     this.advertised = formatHostPort(reachableHost(advertise.host), port === 0 ? node.port : port);
@@ -170,6 +185,22 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
     return await this.#dials.reach(address, undefined, (connection) => connection.close());
   }
 
+  hosts(): readonly string[] {
+    return this.#hosts.list();
+  }
+
+  localEnds() {
+    return this.#peers.peers().map((peer) => {
+      const { ends } = this.#peers.lastHeard(peer) as ControlChannel;
+      return { peer, ...ends };
+    });
+  }
+
+  async askToDial(peer: NodeId, dials: readonly WantedDial[]) {
+    const channel = this.#peers.lastHeard(peer);
+    return channel === undefined ? undefined : await this.#dialBacks.ask(channel, dials);
+  }
+
   snapshot(): ControlSnapshot {
     const gossip = this.#node?.gossip;
     return {
@@ -193,6 +224,7 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
     if (this.#stopped) return;
     this.#stopped = true;
     clearInterval(this.#upkeep);
+    this.#hosts.stop();
     this.#started.resolve();
     this.#handshakes.stop();
     this.#dials.stop();
@@ -216,17 +248,43 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
     channel.expiresWallMs = verdict.expiresWallMs;
   }
 
+  onChannelFrame(channel: ControlChannel, type: number, payload: Uint8Array): void {
+    this.#dialBacks.onFrame(channel, type, payload);
+  }
+
   onChannelClosed(channel: ControlChannel, reason: CloseReason): void {
     if (!this.#peers.remove(channel)) return;
     this.#notify((listener) => listener.onDisconnected(channel.peer, reason));
   }
 
   async #dial(address: string, expect: NodeId | undefined): Promise<void> {
-    const failure = await this.#dials.reach(address, expect, (connection, signal) =>
-      this.#openChannel(connection, address, signal),
-    );
+    const open = (connection: Connection, signal: AbortSignal) =>
+      this.#openChannel(connection, address, signal);
+    // Hosts that share a configuration have themselves among their seeds, which is no refusal.
+    const isOwnSeed = expect === undefined && this.#isOwn(address);
+    const failure = await (isOwnSeed ? ITSELF : this.#dials.reach(address, expect, open));
     if (failure === undefined) return;
     this.#notify((listener) => listener.onDialFailed(address, expect, failure));
+  }
+
+  #isOwn(address: string): boolean {
+    const [target, own] = [parseHostPort(address), parseHostPort(this.address)];
+    return own !== undefined && target?.port === own.port && isBoundTo(target.host, own.host);
+  }
+
+  async #dialBack(peer: NodeId, { plane, address }: WantedDial): Promise<string> {
+    const { identity, testLink } = this.#options;
+    if (identity.dev && !isLoopback(parseHostPort(address)?.host ?? "")) {
+      return `--dev refuses ${address}: it is not loopback`;
+    }
+    if (plane === "bind") return describe(await this.#dials.test(address, peer));
+    if (plane === "link" && testLink !== undefined) return describe(await testLink(address, peer));
+    return "the peer cannot test this port";
+  }
+
+  #onAddressLost(host: string): void {
+    const reason: CloseReason = { kind: "unreachable", detail: `this host no longer has ${host}` };
+    for (const channel of this.#peers.all()) if (channel.ends.local === host) channel.abort(reason);
   }
 
   async #openChannel(connection: Connection, address: string, signal: AbortSignal): Promise<void> {
@@ -249,6 +307,7 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
     const proved = this.#handshakes.provedBy(connection);
     assert(proved !== undefined, "an upgraded connection has passed the handshake");
     const channel = new ControlChannel(connection, stream, proved, address, this);
+    this.#hosts.watchFor(channel.ends.local);
     const { first, surplus } = this.#peers.add(channel);
     if (first || address !== undefined) this.#notifyConnected(channel, address);
     if (surplus !== undefined) void surplus.close("a newer connection has taken over");
@@ -273,6 +332,9 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
         const count = channel.takeDropped();
         if (count > 0) this.#options.report({ kind: "packets_dropped", peer, count });
         if (channel.expiresWallMs <= now) this.#judgeAgain(channel);
+      }
+      for (const channel of this.#peers.abandoned(ABANDONED_MS)) {
+        void channel.close("a connection from another address has taken over");
       }
       this.#repairGossip();
       this.#closeUnused(now);
@@ -302,6 +364,12 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
       abortConnection(connection, new Error("no control stream was opened"));
     }
   }
+}
+
+function describe(failure: CloseReason | undefined): string {
+  if (failure === undefined) return "";
+  if (failure.kind === "refused") return "connection refused";
+  return failure.kind === "timeout" ? "no answer" : failure.detail || failure.kind;
 }
 
 function notAnAddress(flag: string, text: string): GrapevineError {

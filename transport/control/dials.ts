@@ -12,6 +12,8 @@ const DIAL_MS_MAX = 5_000;
 interface Dial {
   readonly abort: AbortController;
   readonly expect: NodeId | undefined;
+  /** Set for a test: receives the peer that has answered. */
+  readonly onAnswer: ((peer: NodeId) => void) | undefined;
   failure: HandshakeFailure | undefined;
 }
 
@@ -36,9 +38,35 @@ export class Dials {
     return this.#of(signal)?.expect;
   }
 
-  onFailed(signal: AbortSignal | undefined, failure: HandshakeFailure): void {
+  isTest(signal: AbortSignal | undefined): boolean {
+    return this.#of(signal)?.onAnswer !== undefined;
+  }
+
+  onFailed(
+    signal: AbortSignal | undefined,
+    peer: NodeId | undefined,
+    failure: HandshakeFailure,
+  ): void {
     const dial = this.#of(signal);
     if (dial !== undefined) dial.failure = failure;
+    if (peer !== undefined) dial?.onAnswer?.(peer);
+  }
+
+  /** Why `peer` does not answer at the address; undefined if it does. No connection opens. */
+  async test(address: string, peer: NodeId): Promise<CloseReason | undefined> {
+    let answered: NodeId | undefined;
+    const failure = await this.reach(
+      address,
+      peer,
+      (connection) => connection.close(),
+      (other) => {
+        answered = other;
+      },
+    );
+    if (answered === undefined) return failure;
+    return answered === peer
+      ? undefined
+      : { kind: "rejected", detail: "another agent answers there" };
   }
 
   /** Connects and passes the connection to `use`; returns the failure, if any. */
@@ -46,6 +74,7 @@ export class Dials {
     address: string,
     expect: NodeId | undefined,
     use: (connection: Connection, signal: AbortSignal) => Promise<void>,
+    onAnswer?: Dial["onAnswer"],
   ): Promise<CloseReason | undefined> {
     const target = parseHostPort(address);
     if (target === undefined || target.port === 0) {
@@ -58,7 +87,7 @@ export class Dials {
       return { kind: "unreachable", detail: `${CONTROL_DIALS_MAX} dials are already pending` };
     }
     const abort = new AbortController();
-    const dial: Dial = { abort, expect, failure: undefined };
+    const dial: Dial = { abort, expect, onAnswer, failure: undefined };
     this.#pending.set(abort.signal, dial);
     const timer = setTimeout(() => abort.abort(), DIAL_MS_MAX);
     try {

@@ -9,6 +9,9 @@ export const FRAME_PACKET = 0;
 export const FRAME_GOODBYE = 1;
 /** The sender's certificate has been renewed; the payload is the new one. */
 export const FRAME_CERTIFICATE = 2;
+/** The sender asks to be dialled, and the answer; see dial-backs.ts. */
+export const FRAME_DIAL_BACK = 3;
+export const FRAME_DIALED_BACK = 4;
 
 const LENGTH_BYTES = 4;
 const HEADER_BYTES = LENGTH_BYTES + 1;

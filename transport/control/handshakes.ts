@@ -2,20 +2,28 @@
  * The outcome of each handshake. Inbound connections that end before theirs is done are reported, the
  * first few of each interval individually.
  */
+import type { Socket } from "node:net";
 import type { Connection, MessageStream } from "@libp2p/interface";
 import type { CloseReason } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
-import { fromMultiaddrText } from "../addresses.ts";
+import { fromMultiaddrText, plainHost } from "../addresses.ts";
+import { DIAL_BACK_REFUSAL } from "../identity/dial-back.ts";
 import type { ControlEvent } from "./contract.ts";
 import type { ProvedPeer } from "./secure-channel.ts";
 
 /** Failures reported individually per interval; the rest are counted. */
 const REPORTED_MAX = 20;
 
+export interface SocketEnds {
+  readonly local: string;
+  readonly remote: string;
+}
+
 export class Handshakes {
   readonly #report: (event: ControlEvent) => void;
   /** Keyed by the timeline, the only object shared by the raw and the upgraded connection. */
   readonly #proved = new WeakMap<object, ProvedPeer>();
+  readonly #ends = new WeakMap<object, SocketEnds>();
   readonly #failures = new WeakMap<object, { peer: NodeId | undefined; reason: CloseReason }>();
   #counted = 0;
   #reported = 0;
@@ -33,11 +41,22 @@ export class Handshakes {
     this.#failures.set(connection.timeline, { peer, reason });
   }
 
-  provedBy(connection: Connection): ProvedPeer | undefined {
-    return this.#proved.get(connection.timeline);
+  provedBy(connection: Connection): (ProvedPeer & { readonly ends: SocketEnds }) | undefined {
+    const [proved, ends] = [
+      this.#proved.get(connection.timeline),
+      this.#ends.get(connection.timeline),
+    ];
+    return proved === undefined || ends === undefined ? undefined : { ...proved, ends };
   }
 
   watch(connection: MessageStream): void {
+    // libp2p does not tell the local address of a connection.
+    const socket = Reflect.get(connection, "socket") as Socket | undefined;
+    const { localAddress = "", remoteAddress = "" } = socket ?? {};
+    this.#ends.set(connection.timeline, {
+      local: plainHost(localAddress),
+      remote: plainHost(remoteAddress),
+    });
     if (connection.direction !== "inbound") return;
     connection.addEventListener("close", (event) => {
       // Wait: the pending handshake learns of the end later in this turn.
@@ -59,10 +78,11 @@ export class Handshakes {
 
   #onClosed(connection: MessageStream, error: Error | undefined): void {
     if (this.#stopped || this.#proved.has(connection.timeline)) return;
+    const known = this.#failures.get(connection.timeline);
+    if (known?.reason.refusal === DIAL_BACK_REFUSAL) return;
     this.#counted += 1;
     if (this.#reported >= REPORTED_MAX) return;
     this.#reported += 1;
-    const known = this.#failures.get(connection.timeline);
     const why = error?.message ?? "it closed without an error";
     this.#report({
       kind: "handshake_failed",

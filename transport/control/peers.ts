@@ -53,6 +53,18 @@ export class PeerTable {
     return { first: false, surplus: over ? channels[0] : undefined };
   }
 
+  /**
+   * Channels to an address that the peer seems to have left: it has connected from another one, and
+   * has been heard only there since. Broadcasts would go on using them.
+   */
+  abandoned(silentMs: number): ControlChannel[] {
+    return [...this.#channels.values()].flatMap((channels) => {
+      const { ends, openedAt, heardAt } = channels.at(-1) as ControlChannel;
+      if (heardAt - openedAt < silentMs) return [];
+      return channels.filter((old) => old.ends.remote !== ends.remote && old.heardAt < openedAt);
+    });
+  }
+
   /** True if it was the peer's last channel. */
   remove(channel: ControlChannel): boolean {
     const channels = this.#channels.get(channel.peer);

@@ -18,6 +18,7 @@ import { type ICryptoInterface, noise } from "@libp2p/noise";
 import { internalize } from "../../core/collections/internalize.ts";
 import { CERTIFICATE_BYTES_MAX } from "../../core/trust/certificate.ts";
 import type { NodeId } from "../../core/types.ts";
+import { DIAL_BACK_REFUSAL } from "../identity/dial-back.ts";
 import type { PeerCheck, PeerVerdict } from "../identity/peer-check.ts";
 import { HandshakeFailure, reasonOf } from "./reasons.ts";
 
@@ -43,6 +44,8 @@ export interface SecureChannelOptions {
   readonly check: PeerCheck;
   /** The peer expected by the dial with this abort signal; undefined for any. */
   readonly expected: (signal: AbortSignal | undefined) => NodeId | undefined;
+  /** Whether the dial with this abort signal only tests an address. */
+  readonly isTest?: (signal: AbortSignal | undefined) => boolean;
   /** Called after each successful handshake. */
   readonly onProved: (connection: MessageStream, proved: ProvedPeer) => void;
   /** Called after each failed handshake. */
@@ -216,6 +219,7 @@ class SecureChannel implements ConnectionEncrypter {
     certificate: Uint8Array | undefined,
     signal: AbortSignal | undefined,
   ): PeerVerdict {
+    if (this.#options.isTest?.(signal) === true) return { ok: false, reason: DIAL_BACK_REFUSAL };
     const expected = this.#options.expected(signal);
     if (peer === this.#options.self) return { ok: false, reason: "it is this agent itself" };
     if (expected !== undefined && expected !== peer) {

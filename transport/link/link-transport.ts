@@ -11,13 +11,15 @@ import { internalize } from "../../core/collections/internalize.ts";
 import { HANDSHAKES_MAX } from "../../core/limits.ts";
 import type { CloseReason, LinkListener, LinkTransport } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
-import { formatHostPort, parseHostPort } from "../addresses.ts";
+import { formatHostPort, parseHostPort, plainHost } from "../addresses.ts";
 import { Admission } from "../admission.ts";
 import { type Aead, bestAead, portableAead } from "../crypto/aead.ts";
 import { loadAesGcm } from "../crypto/aes-gcm.ts";
 import { ChaChaState, type CipherStates } from "../crypto/cipher-state.ts";
 import { noiseCrypto } from "../crypto/noise-crypto.ts";
 import { loadSodium } from "../crypto/sodium.ts";
+import { HostAddresses } from "../host-addresses.ts";
+import { DIAL_BACK_REFUSAL } from "../identity/dial-back.ts";
 import type { PeerCheck, PeerVerdict } from "../identity/peer-check.ts";
 import { epollInUse } from "../loop/epoll.ts";
 import { handshakeFailure, LinkRefused, SealedChannel } from "./channel.ts";
@@ -70,6 +72,8 @@ export interface RunningLinkTransport extends LinkTransport {
   renewCertificate(certificate: Uint8Array): void;
   /** Checks the peers of all open links again, after the trusted roots have changed. */
   recheck(): void;
+  /** Why `peer` does not answer at this link port; undefined if it does. No link opens. */
+  test(address: string, peer: NodeId): Promise<CloseReason | undefined>;
   /** Stops listening and closes all sockets. */
   close(): Promise<void>;
 }
@@ -107,6 +111,9 @@ interface Guest {
   isTurnedAway: boolean;
 }
 
+/** The number of a dial that only tests an address. */
+const NO_ATTEMPT = 0;
+
 /** From `close` until sockets with unsent data are destroyed. */
 const CLOSE_LINGER_MS = 1_000;
 
@@ -119,6 +126,9 @@ class TcpLinkTransport implements RunningLinkTransport {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   readonly #channels = new Set<SealedChannel>();
+  /** The local address of each socket that has completed its handshake. */
+  readonly #localHosts = new WeakMap<Socket, string>();
+  readonly #hosts = new HostAddresses((host) => this.#onAddressLost(host));
   readonly #admission: Admission<Guest>;
   #failures = 0;
   #failuresTimer: NodeJS.Timeout | undefined;
@@ -174,8 +184,32 @@ class TcpLinkTransport implements RunningLinkTransport {
   }
 
   dial(attempt: number, peer: NodeId, address: string): void {
+    this.#connect(
+      address,
+      (socket, signal) => this.#dialed(socket, peer, attempt, signal),
+      (reason) => this.#listener?.onDialFailed(attempt, peer, reason),
+    );
+  }
+
+  test(address: string, peer: NodeId): Promise<CloseReason | undefined> {
+    return new Promise((resolve) => {
+      const shake = async (socket: Socket, signal: AbortSignal) => {
+        const result = await this.#shakeHands(socket, peerIdFromString(peer), signal);
+        resolve(undefined);
+        const verdict = { ok: false, reason: DIAL_BACK_REFUSAL } as const;
+        await this.#settle(socket, result, verdict, peer, NO_ATTEMPT, signal);
+      };
+      this.#connect(address, shake, resolve);
+    });
+  }
+
+  /** Calls `fail` later, unless `use` resolves in time. */
+  #connect(
+    address: string,
+    use: (socket: Socket, signal: AbortSignal) => Promise<void>,
+    fail: (reason: CloseReason) => void,
+  ): void {
     const target = parseHostPort(address);
-    const fail = (reason: CloseReason) => this.#listener?.onDialFailed(attempt, peer, reason);
     if (target === undefined || target.port === 0 || this.#closed) {
       const detail = this.#closed ? "this agent is stopping" : `"${address}" is not HOST:PORT`;
       setImmediate(fail, { kind: "unreachable", detail });
@@ -204,7 +238,7 @@ class TcpLinkTransport implements RunningLinkTransport {
     socket.once("close", onEarlyClose);
     socket.once("connect", () => {
       socket.off("close", onEarlyClose);
-      this.#dialed(socket, peer, attempt, timeout.signal).then(
+      use(socket, timeout.signal).then(
         () => clearTimeout(timer),
         (error: unknown) => ended(handshakeFailure(error)),
       );
@@ -225,6 +259,7 @@ class TcpLinkTransport implements RunningLinkTransport {
     this.#closed = true;
     const ended = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     clearTimeout(this.#failuresTimer);
+    this.#hosts.stop();
     for (const guest of this.#admission.close()) guest.socket.destroy();
     for (const socket of this.#sockets) socket.destroySoon();
     const timer = setTimeout(() => {
@@ -241,6 +276,13 @@ class TcpLinkTransport implements RunningLinkTransport {
   #own(socket: Socket): void {
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));
+  }
+
+  #onAddressLost(host: string): void {
+    for (const socket of this.#sockets) {
+      if (this.#localHosts.get(socket) !== host) continue;
+      socket.destroy(new Error(`this host no longer has ${host}`));
+    }
   }
 
   #shakeHands(
@@ -338,6 +380,7 @@ class TcpLinkTransport implements RunningLinkTransport {
     await this.#settle(socket, result, verdict, peer, undefined, signal).catch((error: unknown) => {
       if (!(error instanceof LinkRefused)) throw error;
       const { by, detail } = error;
+      if (by === "peer" && detail === DIAL_BACK_REFUSAL) return;
       this.#options.report({ kind: "certificate_refused", remote, peer, by, detail });
     });
   }
@@ -360,6 +403,9 @@ class TcpLinkTransport implements RunningLinkTransport {
         reject(new Error("links are not started yet"));
         return;
       }
+      const local = plainHost(socket.localAddress ?? "");
+      this.#localHosts.set(socket, local);
+      this.#hosts.watchFor(local);
       const channel = new SealedChannel(socket, this.#cipherStates(result), {
         peer,
         certificate: result.certificate,

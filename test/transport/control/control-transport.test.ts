@@ -422,6 +422,30 @@ describe("where it listens", () => {
   });
 });
 
+describe("a peer that is asked to dial back", () => {
+  it("tells where it reaches this agent, without a new connection or a report", async () => {
+    const [a, c] = [await startNode("a"), await startNode("c")];
+    const b = await startNode("b", { testLink: async () => ({ kind: "timeout", detail: "late" }) });
+    await connect(a, b);
+    const control = [a.transport.address, c.transport.address, "127.0.0.1:1"];
+    const dials = [
+      ...control.map((address) => ({ plane: "bind", address })),
+      { plane: "link", address: "127.0.0.1:1" },
+    ];
+    const [first, second] = [1, 2].map(() => a.transport.askToDial(b.id, dials));
+    expect(await second).toBeUndefined();
+    expect(await first).toEqual([
+      "",
+      "another agent answers there",
+      "connection refused",
+      "no answer",
+    ]);
+    await pause(50);
+    expect([a.events.connected.length, c.events.connected.length]).toEqual([1, 0]);
+    expect([a, b, c].flatMap(({ events }) => [...events.reports, ...events.failed])).toEqual([]);
+  });
+});
+
 describe("a development identity", () => {
   it("listens and dials on loopback only", async () => {
     const identity = { ...testIdentity("a"), dev: true };
