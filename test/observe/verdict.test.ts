@@ -182,6 +182,20 @@ describe("the verdict", () => {
     expect(titles()).toEqual(["fra-1 cannot reach ams-1"]);
   });
 
+  it("passes on the address and the remedy of a node that its peers cannot dial", () => {
+    const remedy = "open TCP port 7947";
+    const unreached = [{ address: "10.0.0.1:7947", from: "fra-1", why: "no answer", remedy }];
+    mesh.change("ams-1", { unreached });
+    mesh.change("fra-1", { detours: [{ agent: "ams-1", ms: 9_000 }] });
+    expect(mesh.answers().verdict.findings).toMatchObject([
+      {
+        title: "fra-1 cannot reach ams-1",
+        reason: expect.stringContaining("10.0.0.1:7947 (no answer)"),
+        remedy: `On ams-1: ${remedy}`,
+      },
+    ]);
+  });
+
   it("reports once that a node is cut off from several others", () => {
     for (const node of ["fra-1", "fra-2"]) {
       mesh.change(node, { detours: [{ agent: "ams-1", ms: 9_000 }] });
