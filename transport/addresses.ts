@@ -95,7 +95,7 @@ export function reachableHost(host: string): string {
 }
 
 /** The link that `dns setup` adds for systemd-resolved; it leads nowhere. */
-const DNS_LINK = "grapevine0";
+export const DNS_LINK = "grapevine0";
 /** Interfaces that usually lead only to this host's own containers and virtual machines. */
 const INWARD = /^(?:docker|br-|virbr|veth|cni|podman|lx[cd]br|incusbr|vboxnet|vmnet|kube-|lo)/;
 

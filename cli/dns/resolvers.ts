@@ -7,7 +7,7 @@ import type { AddressBlock } from "../../core/dns/address-block.ts";
 import { reverseZones } from "../../core/dns/address-block.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { MESH_DOMAIN } from "../../core/names.ts";
-import { formatHostPort, type HostPort, isLoopback } from "../../transport/addresses.ts";
+import { DNS_LINK, formatHostPort, type HostPort, isLoopback } from "../../transport/addresses.ts";
 import { isResolvedStub, RESOLV_CONF, readNameservers } from "../../transport/dns/resolv-conf.ts";
 
 export const RESOLVERS = ["systemd-resolved", "dnsmasq", "macos", "resolv.conf"] as const;
@@ -36,14 +36,16 @@ export interface HostFiles {
   readonly platform: string;
   /** Undefined if the file does not exist. */
   read(path: string): string | undefined;
-  /** Paths of the files in a folder; none if it does not exist. */
-  list(folder: string): readonly string[];
+  exists(path: string): boolean;
 }
 
 const MARK = "# Added by `grapevine dns setup`; `grapevine dns setup --undo` removes it.";
-const RESOLVED_MAIN_FILE = "/etc/systemd/resolved.conf";
-const RESOLVED_FOLDER = "/etc/systemd/resolved.conf.d";
-const RESOLVED_FILE = `${RESOLVED_FOLDER}/grapevine.conf`;
+/** Written by earlier releases; it makes the agent a server for all names. */
+const RESOLVED_FILE = "/etc/systemd/resolved.conf.d/grapevine.conf";
+const UNIT = "grapevine-dns.service";
+const UNIT_FILE = `/etc/systemd/system/${UNIT}`;
+const LINK_ADDRESS = "169.254.77.53/32";
+const IP_PATHS = ["/usr/sbin/ip", "/usr/bin/ip", "/sbin/ip", "/bin/ip"];
 const DNSMASQ_FILE = "/etc/dnsmasq.d/grapevine.conf";
 const DNSMASQ_MAIN_FILE = "/etc/dnsmasq.conf";
 const MACOS_FILE = `/etc/resolver/${MESH_DOMAIN}`;
@@ -78,7 +80,7 @@ export function planSetup(resolver: Resolver, names: ServedNames, host: HostFile
 export function planUndo(resolver: Resolver, host: HostFiles): SetupPlan {
   switch (resolver) {
     case "systemd-resolved":
-      return removeFile(RESOLVED_FILE, RESTART_RESOLVED, host);
+      return undoResolved(host);
     case "dnsmasq":
       return removeFile(DNSMASQ_FILE, RESTART_DNSMASQ, host);
     case "macos":
@@ -90,33 +92,61 @@ export function planUndo(resolver: Resolver, host: HostFiles): SetupPlan {
   }
 }
 
-/** Without the reverse zones: systemd-resolved itself answers "localhost" for all of 127.0.0.0/8. */
+/**
+ * A server in resolved.conf gets every query, whatever its Domains= says. Only the server of a link
+ * can be limited to a domain, so the agent gets a link of its own, which needs a carrier and an
+ * address to count. The reverse zones are left out: systemd-resolved itself answers "localhost" for
+ * all of 127.0.0.0/8.
+ */
 function setUpResolved(dns: HostPort, host: HostFiles): SetupPlan {
-  const added = host.list(RESOLVED_FOLDER).filter((path) => path.endsWith(".conf"));
-  for (const path of [RESOLVED_MAIN_FILE, ...added]) {
-    const [, servers] = /^DNS[ \t]*=(.*\S)/m.exec(host.read(path) ?? "") ?? [];
-    if (path === RESOLVED_FILE || servers === undefined) continue;
+  if (!IP_PATHS.some((path) => host.exists(path))) {
     throw new GrapevineError(
       "conflict",
-      `${path} sets DNS=${servers.trim()}, and systemd-resolved would also send .mesh ` +
-        "names to those servers; configure them for the network link instead, then run this " +
-        "again",
+      "systemd-resolved needs a network link for the agent, and the program `ip` is missing; " +
+        "install iproute2, then run this again",
     );
   }
   const text = [
     MARK,
-    "[Resolve]",
-    `DNS=${formatHostPort(dns.host, dns.port)}`,
-    `Domains=~${MESH_DOMAIN}`,
+    "[Unit]",
+    `Description=Route .${MESH_DOMAIN} names to the Grapevine agent`,
+    "After=systemd-resolved.service",
+    "PartOf=systemd-resolved.service",
+    "",
+    "[Service]",
+    "Type=oneshot",
+    "RemainAfterExit=yes",
+    `ExecStart=sh -c "ip link add name ${DNS_LINK} type dummy || ` +
+      `{ ip link add name ${DNS_LINK} type veth peer name ${DNS_LINK}p && ip link set ${DNS_LINK}p up; }"`,
+    `ExecStart=ip address add ${LINK_ADDRESS} scope global dev ${DNS_LINK}`,
+    `ExecStart=ip link set ${DNS_LINK} up`,
+    `ExecStart=resolvectl default-route ${DNS_LINK} no`,
+    `ExecStart=resolvectl llmnr ${DNS_LINK} no`,
+    `ExecStart=resolvectl domain ${DNS_LINK} ~${MESH_DOMAIN}`,
+    `ExecStart=resolvectl dns ${DNS_LINK} ${formatHostPort(dns.host, dns.port)}`,
+    `ExecStopPost=-ip link delete ${DNS_LINK}`,
+    "",
+    "[Install]",
+    "WantedBy=systemd-resolved.service",
     "",
   ].join("\n");
   return {
     steps: [
-      { kind: "write", path: RESOLVED_FILE, text },
-      { kind: "run", command: RESTART_RESOLVED },
+      ...removeFile(RESOLVED_FILE, RESTART_RESOLVED, host).steps,
+      { kind: "write", path: UNIT_FILE, text },
+      { kind: "run", command: ["systemctl", "daemon-reload"] },
+      { kind: "run", command: ["systemctl", "enable", UNIT] },
+      { kind: "run", command: ["systemctl", "restart", UNIT] },
     ],
     notes: [],
   };
+}
+
+function undoResolved(host: HostFiles): SetupPlan {
+  const unit = removeFile(UNIT_FILE, ["systemctl", "daemon-reload"], host).steps;
+  const disable: Step = { kind: "run", command: ["systemctl", "disable", "--now", UNIT] };
+  const global = removeFile(RESOLVED_FILE, RESTART_RESOLVED, host).steps;
+  return { steps: [...(unit.length === 0 ? [] : [disable]), ...unit, ...global], notes: [] };
 }
 
 function setUpDnsmasq({ dns: { host, port }, block }: ServedNames): SetupPlan {
@@ -188,8 +218,10 @@ function setUpResolvConf({ host, port }: HostPort, files: HostFiles): SetupPlan 
     );
   }
   const former = withoutOurs(files.read(RESOLV_CONF) ?? "");
-  const notes: string[] = [];
-  const [, writer] = /^# *generated by (.+)$/im.exec(former) ?? [];
+  const notes = [
+    `${RESOLV_CONF} cannot route by domain: all queries go to the agent, which forwards the others`,
+  ];
+  const [, writer] = /^#.*\b(?:generated|managed) by (?:man:)?(.+?)\.?$/im.exec(former) ?? [];
   if (writer !== undefined) {
     notes.push(
       `${RESOLV_CONF} is generated by ${writer}, which will overwrite this change: configure ${host} ` +

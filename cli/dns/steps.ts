@@ -1,7 +1,7 @@
 /** Runs the steps of a plan on this host, or prints them as a shell script. */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
 import type { HostFiles, Step } from "./resolvers.ts";
 
@@ -15,8 +15,7 @@ export const THIS_HOST: HostFiles = {
       throw error;
     }
   },
-  list: (folder) =>
-    existsSync(folder) ? readdirSync(folder).map((name) => join(folder, name)) : [],
+  exists: existsSync,
 };
 
 /** Throws `forbidden` or `storage_failed`; the message lists the remaining steps. */

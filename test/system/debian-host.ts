@@ -84,15 +84,16 @@ export class DebianHost implements AsyncDisposable {
     this.#root = join(this.#memory, "root");
   }
 
-  /** Installs the base system and boots it. */
-  static async boot(): Promise<DebianHost> {
+  /** Installs the base system with these packages, and boots it. */
+  static async boot(...packages: readonly string[]): Promise<DebianHost> {
     const host = new DebianHost();
     try {
       execFileSync("ip", ["netns", "add", host.network]);
       removeLeftovers();
       execFileSync("ip", ["-n", host.network, "link", "set", "lo", "up"]);
       execFileSync("mount", ["-t", "tmpfs", "-o", "size=2g", "tmpfs", host.#memory]);
-      const base = ["--variant=minbase", "--include=systemd,systemd-sysv,dbus"];
+      const included = ["systemd", "systemd-sysv", "dbus", ...packages];
+      const base = ["--variant=minbase", `--include=${included.join(",")}`];
       await promisify(execFile)("mmdebstrap", [...base, RELEASE, host.#root]);
       host.#start();
       await host.#untilBooted();
@@ -146,6 +147,8 @@ export class DebianHost implements AsyncDisposable {
     const options = [
       ...["--directory", this.#root, "--machine", this.network, "--boot"],
       `--network-namespace-path=/run/netns/${this.network}`,
+      // Its units may add links to that network, as those of a real host may.
+      "--capability=CAP_NET_ADMIN",
       // Without systemd on this side. A reboot then ends the container.
       ...["--register=no", "--keep-unit", "--link-journal=no"],
       // It keeps its own /etc/resolv.conf.
