@@ -119,6 +119,15 @@ export function outwardHosts(interfaces = networkInterfaces()): string[] {
     .map(({ address }) => address);
 }
 
+/** Undefined if the process has no file descriptor left, which listing the interfaces needs. */
+export function readOutwardHosts(): string[] | undefined {
+  try {
+    return outwardHosts();
+  } catch {
+    return undefined;
+  }
+}
+
 /** An address of a socket as the host's interfaces list it: IPv4 is not mapped into IPv6. */
 export function plainHost(address: string): string {
   return isIPv6(address) ? (mappedIPv4(address) ?? withoutZone(address)) : address;
@@ -134,8 +143,7 @@ export function everyInterface(): string {
 export function isBoundTo(host: string, bound: string): boolean {
   if (host === bound) return true;
   if (!isUnspecified(bound) || (isIPv4(bound) && isIPv6(host))) return false;
-  const own = Object.values(networkInterfaces()).flatMap((entries) => entries ?? []);
-  return isLoopback(host) || own.some(({ address }) => address === host);
+  return isLoopback(host) || readOutwardHosts()?.includes(host) === true;
 }
 
 /** "/ip4/…/tcp/…", "/ip6/…/tcp/…" or "/dns/…/tcp/…". */

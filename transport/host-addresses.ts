@@ -2,7 +2,7 @@
  * Notices connections whose local address this host no longer has. The kernel keeps them open, and
  * they would swallow what is sent until a timeout ends them.
  */
-import { isLoopback, outwardHosts } from "./addresses.ts";
+import { isLoopback, readOutwardHosts } from "./addresses.ts";
 
 const POLL_MS = 1_000;
 /** An interface that loses its carrier for a moment keeps its connections. */
@@ -35,7 +35,7 @@ export class HostAddresses {
   }
 
   #poll(): void {
-    const present = readHosts();
+    const present = readOutwardHosts();
     if (present === undefined) return;
     const now = performance.now();
     const missing = [...this.#seenAt].filter(([host]) => !present.includes(host));
@@ -45,14 +45,5 @@ export class HostAddresses {
       if (now - seenAt < GRACE_MS) this.#seenAt.set(host, seenAt);
       else this.#onLost(host);
     }
-  }
-}
-
-/** Listing interfaces needs a file descriptor, and a process may have run out of them. */
-function readHosts(): string[] | undefined {
-  try {
-    return outwardHosts();
-  } catch {
-    return undefined;
   }
 }
