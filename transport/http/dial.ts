@@ -4,7 +4,8 @@
  * something else a moment after the check. A refused target yields a socket that fails with the
  * reason.
  */
-import { type LookupAddress, lookup } from "node:dns";
+import type { LookupAddress } from "node:dns";
+import { lookup } from "node:dns/promises";
 import { closeSync, openSync, readlinkSync, realpathSync } from "node:fs";
 import net from "node:net";
 import { sep } from "node:path";
@@ -44,18 +45,31 @@ export function targetKey(target: UpstreamTarget): string {
   return name + whom + how;
 }
 
-export function dial(target: UpstreamTarget, options: net.SocketConstructorOpts = {}): net.Socket {
+/** What a dial needs of the host. Tests pass one that cannot leave loopback. */
+export interface Network {
+  lookup(host: string): Promise<readonly LookupAddress[]>;
+  connect(options: TcpOptions, tls: ExternalTls | undefined): net.Socket;
+}
+
+export const SYSTEM_NETWORK: Network = {
+  lookup: (host) => lookup(host, { all: true }),
+  connect: (options, tls) => (tls === undefined ? net.connect(options) : dialSecure(options, tls)),
+};
+
+export function dial(
+  target: UpstreamTarget,
+  options: net.SocketConstructorOpts = {},
+  network = SYSTEM_NETWORK,
+): net.Socket {
   if ("unix" in target) {
     const { unix, within } = target;
     if (within === undefined) return net.connect({ ...options, path: unix });
     return dialWithin(within, unix, options);
   }
   const { host, port, isForRemote, tls } = target;
-  const place = { ...options, host, port };
-  const connect = tls === undefined ? net.connect : (to: TcpOptions) => dialSecure(to, tls);
-  if (isForRemote !== true) return connect(place);
-  if (net.isIP(host) !== 0 && isOfThisHost(host)) return failing(ownHost(host));
-  return connect({ ...place, lookup: lookupElsewhere });
+  const isGuarded = isForRemote === true;
+  if (isGuarded && net.isIP(host) !== 0 && isOfThisHost(host)) return failing(ownHost(host));
+  return network.connect({ ...options, host, port, lookup: lookupIn(network, isGuarded) }, tls);
 }
 
 type TcpOptions = net.SocketConstructorOpts & net.TcpNetConnectOpts;
@@ -76,16 +90,21 @@ function failing(error: Error): net.Socket {
   return new net.Socket().destroy(error);
 }
 
-/** The system's lookup without the addresses that only this host should reach. */
-const lookupElsewhere: net.LookupFunction = (host, options, done) => {
-  lookup(host, { ...options, all: true }, (error, found: LookupAddress[] = []) => {
-    const addresses = found.filter(({ address }) => !isOfThisHost(address));
-    const [first] = addresses;
-    if (error !== null || first === undefined) done(error ?? ownHost(host), []);
-    else if (options.all === true) done(null, addresses);
-    else done(null, first.address, first.family);
-  });
-};
+/** If `isGuarded`, the result leaves out the addresses that only this host should reach. */
+function lookupIn(network: Network, isGuarded: boolean): net.LookupFunction {
+  return (host, options, done) => {
+    network.lookup(host).then(
+      (found) => {
+        const addresses = found.filter(({ address }) => !isGuarded || !isOfThisHost(address));
+        const [first] = addresses;
+        if (first === undefined) done(ownHost(host), []);
+        else if (options.all === true) done(null, addresses);
+        else done(null, first.address, first.family);
+      },
+      (error) => done(error, []),
+    );
+  };
+}
 
 function ownHost(host: string): GrapevineError {
   const whom = "which its proxy only opens to clients on that host";

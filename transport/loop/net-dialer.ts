@@ -2,7 +2,7 @@
 import type { Socket } from "node:net";
 import { SMALL_BYTES } from "../../core/link/held-bytes.ts";
 import type { Dialer } from "../../core/sockets.ts";
-import { dial, targetKey, targetName, type UpstreamTarget } from "../http/dial.ts";
+import { dial, SYSTEM_NETWORK, targetKey, targetName, type UpstreamTarget } from "../http/dial.ts";
 import { LocalEnds } from "../http/local-ends.ts";
 import { dialConn } from "./net-conn.ts";
 
@@ -15,7 +15,7 @@ const KEEP_ALIVE_PROBE_MS = 30_000;
 /** Less than this may wait in a socket without being counted as held. Node's default is a whole window. */
 const BUFFERING = { writableHighWaterMark: SMALL_BYTES };
 
-export function createNetDialer(): NetDialer {
+export function createNetDialer(network = SYSTEM_NETWORK): NetDialer {
   const ends = new LocalEnds();
   /** An instance has the same target object until its registration changes. */
   const keys = new WeakMap<UpstreamTarget, string>();
@@ -29,13 +29,17 @@ export function createNetDialer(): NetDialer {
     owns: (accepted) => ends.has(accepted),
     dial: (target, handler) =>
       dialConn((options) => {
-        const socket = dial(target, {
-          ...options,
-          ...BUFFERING,
-          noDelay: true,
-          keepAlive: true,
-          keepAliveInitialDelay: KEEP_ALIVE_PROBE_MS,
-        });
+        const socket = dial(
+          target,
+          {
+            ...options,
+            ...BUFFERING,
+            noDelay: true,
+            keepAlive: true,
+            keepAliveInitialDelay: KEEP_ALIVE_PROBE_MS,
+          },
+          network,
+        );
         ends.add(socket);
         return socket;
       }, handler),

@@ -8,11 +8,14 @@ import type { ExternalHost } from "../../../core/router/external-hosts.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import { NotingObserver } from "../../core/router/fakes.ts";
 import { LocalPath } from "../../transport/http/local-path.ts";
+import { LoopbackNetwork } from "../../transport/http/loopback-network.ts";
 
+const network = new LoopbackNetwork();
 const path = new LocalPath(
   { targets: new Map(), protocols: new Map(), ports: [] },
   {},
   outsideTarget,
+  network,
 );
 const server = http.createServer((_request, response) => response.end("for this host only"));
 let port = 0;
@@ -71,8 +74,17 @@ describe("a proxy that serves other hosts", () => {
     [outward ?? "127.0.0.1"],
   ])("refuses %s to others, even if it has open connections", async (host) => {
     await ask("127.0.0.1:9", "localhost");
+    network.dialled.length = 0;
     expect(await ask("192.0.2.1:9", host)).toBe("egress_denied");
     expect(await ask("192.0.2.1:9", host, "tcp")).toBe("egress_denied");
+    expect(network.dialled).toEqual([]);
+  });
+
+  it("dials for others only those addresses of a name that are elsewhere", async () => {
+    network.names.set("mixed.test", ["127.0.0.1", "169.254.0.9", "192.0.2.7"]);
+    network.dialled.length = 0;
+    expect(await ask("192.0.2.1:9", "mixed.test")).toBe("egress_failed");
+    expect(new Set(network.dialled)).toEqual(new Set(["192.0.2.7"]));
   });
 
   it("connects others to external hosts, and reports failures", async () => {

@@ -17,9 +17,10 @@ import type { LocalInstance, MeshView } from "../../../core/view.ts";
 import { SystemClock } from "../../../transport/clock.ts";
 import { systemRandom } from "../../../transport/entropy.ts";
 import type { UpstreamTarget } from "../../../transport/http/dial.ts";
-import { createNetDialer } from "../../../transport/loop/net-dialer.ts";
+import { createNetDialer, type NetDialer } from "../../../transport/loop/net-dialer.ts";
 import { lonePolicies } from "../../core/link/lone-attempts.ts";
 import { NO_ROUTES } from "../../core/router/fakes.ts";
+import { LoopbackNetwork } from "./loopback-network.ts";
 
 const SELF = "self" as NodeId;
 
@@ -35,7 +36,7 @@ export class LocalPath {
   readonly records: DecisionRecord[] = [];
   readonly requests: Requests;
   readonly #serving: Dispatcher<LocalInstance, UpstreamTarget>;
-  readonly #dialer = createNetDialer();
+  readonly #dialer: NetDialer;
 
   constructor(
     offered: Offered,
@@ -44,7 +45,9 @@ export class LocalPath {
       host,
       port,
     }),
+    network = new LoopbackNetwork(),
   ) {
+    this.#dialer = createNetDialer(network);
     const clock = new SystemClock();
     const random = systemRandom();
     const policies = lonePolicies();
