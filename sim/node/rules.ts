@@ -1,6 +1,6 @@
 /**
  * What operators decide, on one simulated agent: it takes their commands as the daemon does, keeps
- * policies and revocations on its disk, and reports the versions in force to the trace.
+ * policies and revocations on its disk, and reports its newest versions to the trace.
  */
 import { Revocations } from "../../core/trust/revocations.ts";
 import type { WallMillis } from "../../core/types.ts";
@@ -62,8 +62,9 @@ export class Rules {
     const { fleet, node } = this.#agent;
     for (const event of fleet.plan.events) {
       if (event.kind !== "apply") continue;
-      const [current] = node.policies.store.versions(keyOfPolicy(event.policy));
-      this.#adopt(event.policy, current?.revision ?? 0);
+      // The highest revision need not be in force: an edit wins over a concurrent deletion.
+      const versions = node.policies.store.versions(keyOfPolicy(event.policy));
+      this.#adopt(event.policy, Math.max(0, ...versions.map(({ revision }) => revision)));
     }
     this.#adopt(REVOCATIONS, this.#listNumber);
   }
