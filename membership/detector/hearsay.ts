@@ -8,7 +8,7 @@ import type { Millis, NodeId } from "../../core/types.ts";
 import { type MembershipConfig, suspicionBounds } from "./config.ts";
 import { Contradictions } from "./contradictions.ts";
 import type { Via } from "./ledger.ts";
-import type { Members } from "./members.ts";
+import { type Members, SUSPECT } from "./members.ts";
 import type { Peers } from "./peers.ts";
 import { type Accusation, type Announcement, compareAccusations, compareLives } from "./records.ts";
 import type { Suspicion, Suspicions } from "./suspicion.ts";
@@ -108,6 +108,8 @@ export class Hearsay {
     const { minMs } = suspicionBounds(config, members.present);
     const isSurprise =
       suspicion === undefined ||
+      // A suspicion that was only noted has no age: `since` then tells how long the member has lived.
+      members.rank(slot) !== SUSPECT ||
       (suspicion.own === undefined && suspicion.accusers.size === 0) ||
       now - members.since(slot) < (isRumour ? config.suspicionBaseMs / 2 : minMs);
     if (isSurprise) return true;

@@ -11,6 +11,7 @@
  * Helpers answer with an ack or a nack; one that sends neither counts against this node's own local
  * health (Lifeguard's LHA-Probe). Only connected members heard from recently are asked.
  */
+import { Witness } from "./witness.ts";
 import type { Random } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import type { Awareness } from "./awareness.ts";
@@ -100,6 +101,7 @@ export interface ProbeParts {
 }
 
 export class Prober {
+  readonly witness: Witness;
   readonly #parts: ProbeParts;
   #subjects = new Map<number, Subject>();
   readonly #byId = new Map<NodeId, Subject>();
@@ -118,6 +120,7 @@ export class Prober {
 
   constructor(parts: ProbeParts, now: Millis) {
     this.#parts = parts;
+    this.witness = new Witness(parts);
     this.#dueAt = (now + parts.random.below(parts.config.probeIntervalMs)) as Millis;
     this.#healthySince = now;
   }
@@ -170,7 +173,7 @@ export class Prober {
   }
 
   #earliest(): Millis {
-    let next = this.#dueAt;
+    let next = Math.min(this.#dueAt, this.witness.dueAt ?? this.#dueAt) as Millis;
     for (const { timeoutAt, indirect } of this.#subjects.values()) {
       if (timeoutAt !== undefined && timeoutAt < next) next = timeoutAt;
       if (indirect !== undefined && indirect.deadline < next) next = indirect.deadline;
@@ -192,6 +195,7 @@ export class Prober {
     this.#judged = 0;
     this.#late = 0;
     this.#healthySince = now;
+    this.witness.onStall();
     this.#dueAt = now;
   }
 
@@ -211,6 +215,10 @@ export class Prober {
       this.#answer(relay, false, out);
     }
     if (this.#dueAt <= now) this.#round(now, out);
+    if ((this.witness.dueAt ?? Number.POSITIVE_INFINITY) > now) return;
+    const seq = this.#nextSeq();
+    const witness = this.witness.next(seq, now);
+    if (witness !== undefined) this.#parts.send(witness, { kind: "ping", seq, records: [] }, out);
   }
 
   onPing(from: NodeId, seq: number, out: MembershipOutput): void {
@@ -224,6 +232,7 @@ export class Prober {
       this.#answer(relay, true, out);
       return;
     }
+    this.witness.onAck(from, seq, now);
     const subject = this.#byId.get(from);
     if (subject === undefined || subject.seq !== seq || subject.isAnswered) return;
     subject.isAnswered = true;
@@ -292,10 +301,10 @@ export class Prober {
     this.#answered = 0;
     this.#unexplained = 0;
     this.#dueAt = (now + config.probeIntervalMs * awareness.factor) as Millis;
+    const isTroubled = this.#late > 0 && this.#late * LATE_ONE_IN >= this.#judged;
     // Healthy again from the end of the next round at the earliest.
-    if (this.#late > 0 && this.#late * LATE_ONE_IN >= this.#judged) {
-      this.#healthySince = this.#dueAt;
-    }
+    if (isTroubled) this.#healthySince = this.#dueAt;
+    this.witness.setNeeded(isTroubled, now);
     this.#judged = 0;
     this.#late = 0;
     for (const subject of this.#subjects.values()) {

@@ -46,6 +46,8 @@ export interface RefutationParts {
   readonly events: MemberEvents;
   /** Whether the accuser is a present member. */
   readonly isFromMember: (accusation: Accusation) => boolean;
+  /** Whether some peer has been answering every probe, although others are silent. */
+  readonly hasWitness: (now: Millis) => boolean;
   /** The time since which this node's own probes have been answered. */
   readonly healthySince: () => Millis;
   /** Applies and spreads this node's own announcement. */
@@ -107,7 +109,9 @@ export class Refutation {
     }
     if (!isAuthentic()) return "forged";
     if (isPresent) this.#countAgainstHealth(accuser);
-    const healthyMs = isPresent ? this.#damping.healthyMs(verdict, accuser, now) : 0;
+    // After a partition, the members on this side need this node, so it must not hold back.
+    const isAtFault = isPresent && !this.#parts.hasWitness(now);
+    const healthyMs = isAtFault ? this.#damping.healthyMs(verdict, accuser, now) : 0;
     this.#contradictions.add(accuser, subject, now);
     this.#plan(accusation, healthyMs, isCredible, now);
     this.onTick(now, out);
