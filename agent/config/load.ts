@@ -9,6 +9,7 @@ import { GrapevineError } from "../../core/errors.ts";
 import { LABELS_MAX } from "../../core/limits.ts";
 import { DEFAULT_NAMESPACE, isLabel } from "../../core/names.ts";
 import {
+  everyInterface,
   formatHostPort,
   type HostPort,
   isLoopback,
@@ -155,7 +156,7 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
   const { env, host, flags } = source;
   const dev = merged.get("dev") === true;
   const given = merged.get("name");
-  const anywhere = dev ? "127.0.0.1" : "0.0.0.0";
+  const anywhere = dev ? "127.0.0.1" : everyInterface();
   const telemetry = readOtlp(env);
   const config: Omit<AgentConfig, "trust"> = {
     name: given ?? defaultName(),

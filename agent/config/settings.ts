@@ -117,30 +117,31 @@ export const SETTINGS = {
     placeholder: "HOST:PORT",
     summary: "address on which the control plane listens",
     details:
+      "`[::]` includes IPv4; without IPv6, the default is on 0.0.0.0. " +
       "With `dev`, the default is on 127.0.0.1, and the next free port if this one is " +
       "taken; the same holds for the other listeners.",
     example: "10.0.0.1:7946",
-    fallback: "0.0.0.0:7946",
+    fallback: "[::]:7946",
   }),
   advertise: setting("advertise", DIAL_ADDRESS, {
     placeholder: "HOST:PORT",
     summary: "address at which other agents reach the control plane",
     details: "Needed behind NAT.",
     example: "203.0.113.7:7946",
-    derived: "the address on which it listens",
+    derived: "the address of this host at which its peers reach it",
   }),
   linkBind: setting("link-bind", LISTEN_ADDRESS, {
     placeholder: "HOST:PORT",
     summary: "address on which the data plane listens",
     example: "10.0.0.1:7947",
-    fallback: "0.0.0.0:7947",
+    fallback: "[::]:7947",
   }),
   linkAdvertise: setting("link-advertise", DIAL_ADDRESS, {
     placeholder: "HOST:PORT",
     summary: "address at which other agents reach the data plane",
     details: "Needed behind NAT.",
     example: "203.0.113.7:7947",
-    derived: "the address on which it listens",
+    derived: "the address of this host at which its peers reach it",
   }),
   httpProxy: setting("http-proxy", ADDRESS_OR_OFF, {
     placeholder: "HOST:PORT|off",

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
 import { type ConfigSource, loadConfig } from "../../../agent/config/load.ts";
+import { everyInterface } from "../../../transport/addresses.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "grapevine-config-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -37,8 +38,8 @@ describe("defaults", () => {
       nameGiven: false,
       dataDir: "/home/u/.local/state/grapevine",
       socket: "/tmp/grapevine-1000/agent.sock",
-      bind: { host: "0.0.0.0", port: 7946, movable: false },
-      linkBind: { host: "0.0.0.0", port: 7947 },
+      bind: { host: everyInterface(), port: 7946, movable: false },
+      linkBind: { host: everyInterface(), port: 7947 },
       httpProxy: { host: "127.0.0.1", port: 15001 },
       admin: { host: "127.0.0.1", port: 15000 },
       dns: { host: "127.0.0.1", port: 15053 },
