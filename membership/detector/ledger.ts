@@ -58,7 +58,7 @@ export interface LedgerParts {
   readonly isCertified: (peer: NodeId) => boolean;
   /** The time since which this node's own probes have been answered. */
   readonly healthySince: () => Millis;
-  readonly hasWitness: (now: Millis) => boolean;
+  readonly hasWitness: (answers: number, now: Millis) => boolean;
   /** Tries to reach a member that others believe dead. */
   readonly seek: (slot: number, now: Millis, out: MembershipOutput) => void;
   /** Runs before the event is emitted, so that probes and connections are updated first. */

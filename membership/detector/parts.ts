@@ -70,7 +70,7 @@ export function createParts(options: MembershipOptions, common: SharedParts, now
     verifier,
     own,
     isCertified: (peer) => peers.get(peer) !== undefined || options.isCertified(peer),
-    hasWitness: (at) => prober.witness.vouches(at),
+    hasWitness: (answers, at) => prober.witness.vouches(answers, at),
     healthySince: () => prober.healthySince,
     seek: (slot, at, output) => {
       const isConnected = peers.get(members.registry.idOf(slot)) !== undefined;

@@ -11,7 +11,7 @@
  * Helpers answer with an ack or a nack; one that sends neither counts against this node's own local
  * health (Lifeguard's LHA-Probe). Only connected members heard from recently are asked.
  */
-import { Witness } from "./witness.ts";
+
 import type { Random } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import type { Awareness } from "./awareness.ts";
@@ -21,6 +21,7 @@ import type { MembershipOutput } from "./output.ts";
 import type { MemberPacket } from "./packets.ts";
 import type { Peer, Peers } from "./peers.ts";
 import type { Verdicts } from "./verdicts.ts";
+import { Witness } from "./witness.ts";
 
 const MISSES_TO_ACCUSE = 2;
 const WINDOW = 10;

@@ -28,6 +28,10 @@ const REST_MS = 2_000;
 const IGNORED_ACCUSER_INTERVAL_MS = 1_000;
 /** A rival's address is dialled at this interval, to learn whether it is still running. */
 const RIVAL_CHECK_MS = 5_000;
+/** Fewer consecutive answers of a witness may be luck on a network that loses most packets. */
+const ANSWERS_TO_EXCUSE = 3;
+/** A witness is probed for up to nine intervals after this node's own network has recovered. */
+const ANSWERS_TO_RELEASE = 10;
 
 interface Answer {
   /** The life to supersede. */
@@ -46,8 +50,8 @@ export interface RefutationParts {
   readonly events: MemberEvents;
   /** Whether the accuser is a present member. */
   readonly isFromMember: (accusation: Accusation) => boolean;
-  /** Whether some peer has been answering every probe, although others are silent. */
-  readonly hasWitness: (now: Millis) => boolean;
+  /** Whether some peer has answered so many probes in a row, although others are silent. */
+  readonly hasWitness: (answers: number, now: Millis) => boolean;
   /** The time since which this node's own probes have been answered. */
   readonly healthySince: () => Millis;
   /** Applies and spreads this node's own announcement. */
@@ -110,7 +114,7 @@ export class Refutation {
     if (!isAuthentic()) return "forged";
     if (isPresent) this.#countAgainstHealth(accuser);
     // After a partition, the members on this side need this node, so it must not hold back.
-    const isAtFault = isPresent && !this.#parts.hasWitness(now);
+    const isAtFault = isPresent && !this.#parts.hasWitness(ANSWERS_TO_EXCUSE, now);
     const healthyMs = isAtFault ? this.#damping.healthyMs(verdict, accuser, now) : 0;
     this.#contradictions.add(accuser, subject, now);
     this.#plan(accusation, healthyMs, isCredible, now);
@@ -185,7 +189,10 @@ export class Refutation {
   onTick(now: Millis, out: MembershipOutput): void {
     if (this.#answer === undefined) return;
     const { life, healthyMs, earliestAt, latestAt } = this.#answer;
-    const isHealthy = healthyMs === 0 || now - this.#parts.healthySince() >= healthyMs;
+    const isHealthy =
+      healthyMs === 0 ||
+      now - this.#parts.healthySince() >= healthyMs ||
+      this.#parts.hasWitness(ANSWERS_TO_RELEASE, now);
     if (now < latestAt && (now < earliestAt || !isHealthy)) return;
     this.#answer = undefined;
     if (compareLives(life, this.#parts.own.current) >= 0) this.#goBeyond(life, now, out);

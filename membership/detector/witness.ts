@@ -10,8 +10,6 @@ import type { Peers } from "./peers.ts";
 
 /** Observers send a probe in each interval. */
 const HEARD_INTERVALS = 2;
-/** Fewer consecutive answers may be luck on a network that loses most packets. */
-const ANSWERS_MIN = 3;
 /** Accusations from the other side still arrive for a while after a partition has ended. */
 const VALID_INTERVALS = 5;
 
@@ -44,16 +42,15 @@ export class Witness {
     return this.#dueAt;
   }
 
-  /** Whether one peer has answered every probe promptly, until a moment ago. */
-  vouches(now: Millis): boolean {
+  /** Whether one peer has answered so many probes in a row promptly, until a moment ago. */
+  vouches(answers: number, now: Millis): boolean {
     const isFresh = now - this.#answeredAt <= VALID_INTERVALS * this.#parts.config.probeIntervalMs;
-    return isFresh && this.#answers >= ANSWERS_MIN;
+    return isFresh && this.#answers >= answers;
   }
 
   /** Called after each round of the subjects. */
   setNeeded(isNeeded: boolean, now: Millis): void {
-    if (isNeeded) this.#dueAt ??= now;
-    else this.#dueAt = this.#probe = undefined;
+    this.#dueAt = isNeeded ? (this.#dueAt ?? now) : undefined;
   }
 
   onStall(): void {
