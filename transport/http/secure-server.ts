@@ -19,6 +19,8 @@ export interface ClientCertificates {
 
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 const CONTEXTS_MAX = 256;
+/** In order of preference. */
+const HTTP_PROTOCOLS = ["h2", "http/1.1", "http/1.0"];
 
 /** Returns a function that accepts raw connections. `endFor` selects what handles one for this host. */
 export function secureServer(
@@ -76,9 +78,8 @@ export function secureServer(
 
 /** Selects from the protocols that the client offers (ALPN); undefined refuses it. */
 function selectProtocol(end: TlsEnd | undefined, offered: readonly string[]): string | undefined {
-  // Cheaper to serve than HTTP/2, and what its clients speak with a service that does not know ALPN.
-  if (offered.includes("http/1.1")) return "http/1.1";
-  // Some clients insist on a selection.
-  if (end === "bytes") return offered[0];
-  return offered.includes("h2") ? "h2" : undefined;
+  // A browser opens another connection for each WebSocket, and offers only HTTP/1.1 on it.
+  if (end !== "bytes") return HTTP_PROTOCOLS.find((protocol) => offered.includes(protocol));
+  // Clients speak HTTP/1.1 with a service that does not know ALPN, and some insist on a selection.
+  return offered.includes("http/1.1") ? "http/1.1" : offered[0];
 }

@@ -176,9 +176,12 @@ it("selects a protocol that the client offers, whatever the service speaks", asy
   await listener.close();
 });
 
-it("accepts only HTTP where it routes requests", async () => {
+it("accepts only HTTP where it routes requests, and prefers HTTP/2", async () => {
   const listener = await listen("db");
-  expect(await negotiate("web.example.org", ["h2", "http/1.1"])).toBe("http/1.1");
+  expect(await negotiate("web.example.org", ["h2", "http/1.1"])).toBe("h2");
+  expect(await negotiate("web.example.org", ["http/1.1", "h2"])).toBe("h2");
+  expect(await negotiate("web.example.org", ["http/1.1"])).toBe("http/1.1");
+  expect(await negotiate("web.example.org", ["http/1.0"])).toBe("http/1.0");
   expect(await negotiate("web.example.org", ["h2"])).toBe("h2");
   await expect(negotiate("web.example.org", ["postgresql"])).rejects.toThrow(
     /no application protocol/,
