@@ -55,6 +55,10 @@ export interface AgentConfig {
   readonly cluster: string;
   readonly trust: { readonly kind: "identity"; readonly file: string } | { readonly kind: "dev" };
   readonly egress: Egress;
+  /** NAME, *.DOMAIN or *, in lower case. */
+  readonly allowedHosts: readonly string[];
+  /** ADDRESS/BITS. */
+  readonly trustedProxies: readonly string[];
   readonly drainTimeoutMs: number;
   readonly dataLoop: DataLoopChoice;
   /** 0: the main thread serves requests. */

@@ -10,10 +10,12 @@ import {
   readBoolean,
   readDialAddress,
   readDuration,
+  readHostPattern,
   readHostPort,
   readHostPortOrOff,
   readLabel,
   readNameserverOrOff,
+  readNetwork,
   readPair,
   readPath,
   readSeed,
@@ -59,6 +61,12 @@ export const ADDRESS_BLOCK_OR_OFF = format(
   "CIDR block inside `127.0.0.0/8`, or `off`",
   /^(?:off|127\.[\d.]+\/\d{1,2})$/,
   readVirtualAddresses,
+);
+export const HOST_PATTERN = format("host, `*.DOMAIN` or `*`", /^[\w*.:-]+$/, readHostPattern);
+export const NETWORK = format(
+  "IP address or CIDR block",
+  /^[\da-fA-F.:]+(?:\/\d{1,3})?$/,
+  readNetwork,
 );
 export const DNS_LABEL = format("DNS label", LABEL, readLabel);
 export const SHORT_NAME = format("name", WORD, readWord);

@@ -181,6 +181,8 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
     labels: readLabels(merged),
     cluster: merged.get("cluster") ?? CLUSTER_DEFAULT,
     egress: merged.get("egress") ?? "allow",
+    allowedHosts: merged.all("allowedHosts"),
+    trustedProxies: merged.all("trustedProxies"),
     drainTimeoutMs: merged.get("drainTimeout") ?? 15_000,
     dataLoop: merged.get("dataLoop") ?? "auto",
     dataThreads: merged.get("dataThreads") ?? "auto",

@@ -13,9 +13,11 @@ import {
   DNS_LABEL,
   FILE_PATH,
   type Format,
+  HOST_PATTERN,
   KEY_VALUE,
   LISTEN_ADDRESS,
   NAMESERVER_OR_OFF,
+  NETWORK,
   SEED,
   SHORT_NAME,
   THREAD_COUNT,
@@ -240,6 +242,25 @@ export const SETTINGS = {
     example: "deny",
     fallback: "allow",
     isReloadable: true,
+  }),
+  allowedHosts: setting("allow-host", HOST_PATTERN, {
+    placeholder: "HOST",
+    summary: "host that forwards and names accept in Host and Origin",
+    details:
+      "Ports on loopback refuse requests that a web page of another site may have sent, with " +
+      "`cross_origin`. Most programs and reverse proxies are recognized without this setting. " +
+      "`*` turns the check off.",
+    example: "shop.example.org",
+    kind: "many",
+  }),
+  trustedProxies: setting("trusted-proxy", NETWORK, {
+    placeholder: "ADDRESS[/BITS]",
+    summary: "proxy in front of this agent whose forwarding headers are believed",
+    details:
+      "`Forwarded`, `X-Forwarded-*` and `X-Real-IP` of other clients are removed. Clients on " +
+      "loopback are always trusted, except by Gateways.",
+    example: "10.0.0.0/24",
+    kind: "many",
   }),
   drainTimeout: setting("drain-timeout", TIME_SPAN, {
     placeholder: "DURATION",

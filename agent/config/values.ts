@@ -117,6 +117,26 @@ export function readNameserverOrOff(text: string): HostPort | undefined {
   );
 }
 
+/** A host, "*.DOMAIN" for its subdomains, or "*". Returns it in lower case. */
+export function readHostPattern(text: string): string {
+  const pattern = text.toLowerCase().replace(/(?<=\w)\.$/, "");
+  if (/^(?:\*|(?:\*\.)?[\w-]+(?:\.[\w-]+)*)$/.test(pattern) || isIP(pattern) === 6) return pattern;
+  throw new InvalidValue(
+    `expects a host without scheme or port, such as shop.example.org, *.example.org or *, not "${text}"`,
+  );
+}
+
+/** An IP address or a CIDR block. Returns ADDRESS/BITS. */
+export function readNetwork(text: string): string {
+  const [, address = "", bits] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
+  const bitsMax = isIP(address) === 4 ? 32 : 128;
+  const length = Number(bits ?? bitsMax);
+  if (isIP(address) !== 0 && length <= bitsMax) return `${address}/${length}`;
+  throw new InvalidValue(
+    `expects an IP address or a network such as 10.0.0.5, 10.0.0.0/24 or fd00::/64, not "${text}"`,
+  );
+}
+
 export function readLabel(text: string): string {
   if (isLabel(text)) return text;
   throw new InvalidValue(

@@ -39,7 +39,7 @@ function forwardPort(forward: Pick<Forward, "service" | "port">, view: MeshView)
 }
 
 /** Options shared by all such listeners of an agent. */
-export interface ServiceFront {
+export interface ServiceFront extends Pick<HttpListenerOptions, "allowedHosts" | "trustedProxies"> {
   readonly requests: Requests;
   readonly report: (event: ListenerEvent) => void;
   /** Resolves once this agent knows the mesh; connections wait for it. */

@@ -232,6 +232,8 @@ export class DataThread {
       userOf: (authorization) => this.#workloads.identify(authorization),
       gateways: this.#gateways,
       isShared: this.#options.setup.isShared,
+      allowedHosts: this.#options.setup.allowedHosts,
+      trustedProxies: this.#options.setup.trustedProxies,
     };
   }
 

@@ -99,6 +99,8 @@ export class DataThreads implements DataPlane {
         namespace,
         sampledShare,
         propagation: config.propagation,
+        allowedHosts: config.allowedHosts,
+        trustedProxies: config.trustedProxies,
         memory: createSharedMemory(),
         self: trust.identity.id,
         privateKey: trust.identity.privateKey.raw,

@@ -22,7 +22,10 @@ import type { ViewChange } from "./view-changes.ts";
 
 /** Given to a data thread when it starts. */
 export interface ThreadSetup
-  extends Pick<AgentConfig, "dataLoop" | "namespace" | "sampledShare" | "propagation"> {
+  extends Pick<
+    AgentConfig,
+    "dataLoop" | "namespace" | "sampledShare" | "propagation" | "allowedHosts" | "trustedProxies"
+  > {
   /** From 1; the main thread is 0. */
   readonly thread: number;
   readonly memory: SharedMemory;

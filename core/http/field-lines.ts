@@ -5,6 +5,7 @@
 import {
   buffer,
   copyVisible,
+  endLine,
   latin1,
   memory,
   readInternedText,
@@ -46,6 +47,11 @@ export const section = {
   lengthDigits: 0,
   /** Of the fields that were split into options. */
   optionBytes: 0,
+  /** Set while the request of another host is parsed: its address, which replaces 127.0.0.1. */
+  peerAddress: "",
+  hasForwardedFor: false,
+  /** A forwarding field may still contain a loopback address. */
+  hasLoopback: false,
 };
 
 /** Copies the field lines up to the empty line. `first`: where the section began. */
@@ -116,6 +122,7 @@ function resetFields(): void {
   section.count = section.hosts = section.optionBytes = 0;
   section.hasClose = section.hasKeepAlive = section.hasUpgrade = section.hasH2c = false;
   section.hasNominated = section.hasBadTrace = section.hasLengthOrHost = false;
+  section.hasForwardedFor = section.hasLoopback = false;
   if (nominated.length > 0) nominated = [];
 }
 
@@ -154,6 +161,8 @@ function takeField(line: number, colon: number, stop: number, start: number, end
     case 7:
       head.announcesTrailers ||= isName(line, TRAILER);
       return isName(line, UPGRADE) ? takeUpgrade(colon, stop, end) : end;
+    case 9:
+      return isName(line, FORWARDED) || isRealIp(line) ? takeAddresses(colon, stop, end) : end;
     case 10:
       if (isName(line, CONNECTION)) return takeConnection(colon, stop, start);
       head.hasB3 ||= isName(line, X_B3);
@@ -176,13 +185,11 @@ function takeField(line: number, colon: number, stop: number, start: number, end
       head.isOfPage ||= isName(line, FETCH_SITE);
       return takeOwn(line, colon, stop, start, end);
     case 15:
-      head.isForwarded ||= isName(line, FORWARDED);
+      if (isName(line, FORWARDED_FOR)) return takeForwardedFor(colon, stop, end);
       return takeOwn(line, colon, stop, start, end);
     case 16:
-      head.isForwarded ||= isName(line, FORWARDED);
       return isName(line, PROXY_CONNECTION) ? start : takeOwn(line, colon, stop, start, end);
     case 17:
-      head.isForwarded ||= isName(line, FORWARDED);
       return isName(line, TRANSFER_ENCODING)
         ? takeCoding(colon, stop, start)
         : takeOwn(line, colon, stop, start, end);
@@ -220,8 +227,13 @@ const ORIGIN = latin1("origin");
 const CONTENT_TYPE = latin1("content-type");
 const GRPC = latin1("application/grpc");
 const FETCH_SITE = latin1("sec-fetch-site");
-/** X-Forwarded-For, -Proto and -Host. */
-const FORWARDED = latin1("x-forwarded-");
+const FORWARDED = latin1("forwarded");
+const FORWARDED_FOR = latin1("x-forwarded-for");
+const LOCALHOST = latin1(" 127.0.0.1");
+const LOOPBACK_V4 = latin1("127.");
+const LOOPBACK_V6 = latin1("::1");
+const REAL = latin1("real");
+const X = 120;
 const OWN = latin1("grapevine");
 const HYPHEN = 45;
 const UNDERSCORE = 95;
@@ -233,6 +245,11 @@ function isName(at: number, lower: Uint8Array): boolean {
     if (((memory[at + i] as number) | 32) !== lower[i]) return false;
   }
   return true;
+}
+
+/** With any separators, like X-Forwarded-*. */
+function isRealIp(line: number): boolean {
+  return ((memory[line] as number) | 32) === X && isName(line + 2, REAL);
 }
 
 function isConnectionScheme(colon: number): boolean {
@@ -275,6 +292,25 @@ function takeTe(colon: number, stop: number, start: number, end: number): number
   head.takesTrailers = true;
   if (end - start === 14) return end;
   return writeText("TE: trailers\r\n", start);
+}
+
+/** Most requests of another host come from a program there, and are corrected without a string. */
+function takeForwardedFor(colon: number, stop: number, end: number): number {
+  const { peerAddress, hasForwardedFor } = section;
+  section.hasForwardedFor = head.isForwarded = true;
+  if (peerAddress === "") return end;
+  const isLocalhost = stop - colon - 1 === LOCALHOST.length && isName(colon + 1, LOCALHOST);
+  if (hasForwardedFor || !isLocalhost) return takeAddresses(colon, stop, end);
+  return endLine(writeText(peerAddress, end - LOCALHOST.length - 1));
+}
+
+function takeAddresses(colon: number, stop: number, end: number): number {
+  head.isForwarded = true;
+  if (section.peerAddress === "") return end;
+  for (let at = colon + 1; at + 3 <= stop && !section.hasLoopback; at += 1) {
+    section.hasLoopback = isName(at, LOOPBACK_V4) || isName(at, LOOPBACK_V6);
+  }
+  return end;
 }
 
 function takeCredentials(colon: number, stop: number): void {
@@ -372,7 +408,10 @@ function takeCoding(colon: number, stop: number, start: number): number {
  * with an underscore, which many frameworks do not distinguish (CGI, WSGI, Rack).
  */
 function takeOwn(line: number, colon: number, stop: number, start: number, end: number): number {
-  if (colon - line <= OWN.length || ((memory[line] as number) | 32) !== 103) return end;
+  const initial = (memory[line] as number) | 32;
+  // X-Forwarded-* fields have all lengths, too.
+  if (initial === X) head.isForwarded ||= isName(line + 2, FORWARDED);
+  if (colon - line <= OWN.length || initial !== 103) return end;
   const separator = memory[line + OWN.length];
   if ((separator !== HYPHEN && separator !== UNDERSCORE) || !isName(line, OWN)) return end;
   if (colon - line !== OWN_KEY.length || !isName(line, OWN_KEY)) return start;

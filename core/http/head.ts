@@ -51,7 +51,7 @@ export const head = {
   expectsContinue: false,
   /** The content type is application/grpc. */
   isGrpc: false,
-  /** There are X-Forwarded-* fields. */
+  /** There may be a Forwarded, X-Forwarded-* or X-Real-IP field. */
   isForwarded: false,
   /** There is an Origin or Sec-Fetch-Site field, as browsers send for web pages. */
   isOfPage: false,

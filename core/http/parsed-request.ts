@@ -17,11 +17,12 @@ import {
 } from "./head.ts";
 import type { RawHeaders } from "./message.ts";
 import { blankHead, type RequestHead } from "./message.ts";
-import { type HttpProblem, NO_FIELDS } from "./syntax.ts";
+import type { HttpProblem } from "./syntax.ts";
 
 /** The requested host, and the fields that identify the origin of a request. */
 export interface Dialled {
   readonly place: Authority | undefined;
+  /** Read from the neutral head on each access. */
   readonly fields: RawHeaders;
 }
 
@@ -52,7 +53,9 @@ const request = blankHead();
 const parsed: Draft<ParsedRequest> = {
   request,
   place: undefined,
-  fields: NO_FIELDS,
+  get fields() {
+    return readFields(section.start, head.end);
+  },
   key: undefined,
 };
 
@@ -76,7 +79,6 @@ export function readParsedRequest(neutral: number): ParsedRequest | HttpProblem 
   request.upgrade = head.upgrade === 0 ? undefined : readText(head.upgrade, head.upgradeEnd);
   request.expectContinue = head.expectsContinue;
   parsed.place = place;
-  parsed.fields = head.isOfPage ? readFields(section.start, head.end) : NO_FIELDS;
   parsed.key = head.key === 0 ? undefined : readText(head.key, head.keyEnd);
   return parsed;
 }

@@ -118,7 +118,8 @@ function hasFieldOf(edits: readonly HeaderEdit[]): boolean {
   return false;
 }
 
-function writeFields(fields: RawHeaders): void {
+/** Replaces all fields. */
+export function writeFields(fields: RawHeaders): void {
   let to = section.start;
   for (let at = 0; at < fields.length; at += 2) {
     to = writeText(`${fields[at]}: ${fields[at + 1]}\r\n`, to);

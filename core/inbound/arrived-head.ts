@@ -1,12 +1,13 @@
 /** Gives policies access to the heads of requests and connections that arrive at an instance. */
 
-import { literal, readText, SCRATCH, writeLiteral } from "../bytes/arena.ts";
+import { literal, readText, SCRATCH, writeLiteral, writeText } from "../bytes/arena.ts";
 import { memoize } from "../collections/memoize.ts";
 import { GrapevineError } from "../errors.ts";
-import { section } from "../http/field-lines.ts";
-import { head } from "../http/head.ts";
+import { readFields, section } from "../http/field-lines.ts";
+import { bad, head } from "../http/head.ts";
 import { parseRequest } from "../http/parse.ts";
-import { headField } from "../http/rewrite-head.ts";
+import { headField, writeFields } from "../http/rewrite-head.ts";
+import { ADDED_HEAD_BYTES_MAX, HEAD_BYTES_MAX } from "../limits.ts";
 import { FLAG_UNSIZED } from "../stream/frames.ts";
 import type { ArrivedHead } from "./inbound-policy.ts";
 
@@ -35,6 +36,41 @@ export const ARRIVED_CONNECTION: ArrivedHead = {
 
 const callerLine = memoize((caller) => literal(`grapevine-caller: ${caller}\r\n`));
 
+const LOOPBACK = String.raw`(?:(?:::ffff:)?127(?:\.\d+){3}|::1)`;
+const LISTED_LOOPBACK = new RegExp(
+  String.raw`(?<=^|[\s,])(?:${LOOPBACK}|\[${LOOPBACK}\])(?:(?<!:1):\d+)?(?=$|[\s,])`,
+  "gi",
+);
+const FOR_LOOPBACK = new RegExp(
+  String.raw`(?<=(?:^|[\s,;])for=)"?\[?${LOOPBACK}\]?(?:(?<!:1):\d+)?"?(?=$|[\s,;])`,
+  "gi",
+);
+
+/**
+ * Puts the address of another host in the place of its loopback addresses, which an instance would
+ * take for its own host. Returns false if the head would become too long.
+ */
+function namePeer(address: string): boolean {
+  if (!section.hasForwardedFor) head.end = writeText(`x-forwarded-for: ${address}\r\n`, head.end);
+  if (!section.hasLoopback) return true;
+  const node = address.includes(":") ? `"[${address}]"` : address;
+  const fields = readFields(section.start, head.end);
+  let bytes = section.start - SCRATCH;
+  for (let at = 0; at < fields.length; at += 2) {
+    const name = (fields[at] as string).toLowerCase();
+    let value = fields[at + 1] as string;
+    if (name === "forwarded") value = value.replace(FOR_LOOPBACK, node);
+    else if (name === "x-forwarded-for" || name === "x-real-ip") {
+      value = value.replace(LISTED_LOOPBACK, address);
+    }
+    fields[at + 1] = value;
+    bytes += name.length + value.length + ": \r\n".length;
+  }
+  if (bytes > HEAD_BYTES_MAX + ADDED_HEAD_BYTES_MAX) return false;
+  writeFields(fields);
+  return true;
+}
+
 function requestLine(): string {
   return readText(SCRATCH, section.start - VERSION_AND_END_BYTES);
 }
@@ -43,15 +79,22 @@ function requestLine(): string {
  * Copies the neutral head at `at` to SCRATCH, and adds the caller unless it is "". Senders cannot
  * forge that field, because each hop removes it. Returns the offset after the head, or what is
  * wrong with it. Peers are not trusted: connections to instances are shared, and a head that two
- * readers frame differently would send responses to the wrong callers.
+ * readers frame differently would send responses to the wrong callers. `peerAddress`: of the
+ * sending agent, if it is on another host.
  */
 export function readArrivedRequest(
   word: number,
   at: number,
   end: number,
   caller: string,
+  peerAddress = "",
 ): number | GrapevineError {
-  const next = parseRequest(at, end, SCRATCH, true);
+  section.peerAddress = peerAddress;
+  let next = parseRequest(at, end, SCRATCH, true);
+  section.peerAddress = "";
+  if (next >= 0 && peerAddress !== "" && !namePeer(peerAddress)) {
+    next = bad("its forwarding fields are too long");
+  }
   const isAmbiguous = head.isChunked || ((word & FLAG_UNSIZED) !== 0 && head.length >= 0);
   if (next >= 0 && !isAmbiguous) {
     if (caller !== "") head.end = writeLiteral(callerLine(caller), head.end);

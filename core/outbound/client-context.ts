@@ -29,6 +29,10 @@ export interface ClientContext {
   readonly isDraining: boolean;
   /** Each response is the last on its connection. */
   readonly isRetiring: boolean;
+  /** Hosts whose web pages may use a listener for local programs: NAME, *.DOMAIN or *. */
+  readonly allowedHosts?: readonly string[] | undefined;
+  /** Whether the forwarding fields of this client are believed. By default, nobody's are. */
+  isTrustedProxy?(address: string): boolean;
   protocolOf(service: ServiceKey): ServiceProtocol | undefined;
   /** Returns the user that this Proxy-Authorization value names. */
   userOf(authorization: string): ProxyUser | undefined;

@@ -10,7 +10,6 @@ import type { HttpProblem } from "../http/syntax.ts";
 import { isMeshHost, parseMeshHost } from "../names.ts";
 import type { Destination, GatewayEntry } from "../router/front.ts";
 import type { ServiceKey } from "../types.ts";
-import { validatePage } from "./web-page.ts";
 
 /** The purpose of a listener: a proxy to any host, or a port for a single service. */
 export type ListenerMode =
@@ -55,9 +54,6 @@ const HTTP_PORT = 80;
 const known = new WeakMap<ListenerMode | Authority, Destination>();
 
 export function destinationOf(request: Dialled, mode: ListenerMode): Destination | HttpProblem {
-  const refusesPages = mode.kind === "service" && mode.refusesPages === true;
-  const problem = refusesPages ? validatePage(request, mode.service) : undefined;
-  if (problem !== undefined) return problem;
   const source = mode.kind === "proxy" ? request.place : mode;
   if (source === undefined) {
     return {

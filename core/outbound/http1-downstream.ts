@@ -323,9 +323,8 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
       this.#connect(request.authority, destination);
       return at;
     }
-    const { name } = this.#context;
     return this.#begin(
-      readOutboundRequest(parsed, destination, this.#conn, this.#mode, name, this.#user),
+      readOutboundRequest(parsed, destination, this.#conn, this.#mode, this.#context, this.#user),
       at,
       end,
     );

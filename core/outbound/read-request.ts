@@ -16,6 +16,7 @@ import type { Conn } from "../sockets.ts";
 import type { ClientContext } from "./client-context.ts";
 import { destinationOf, entryOf, type ListenerMode } from "./destination.ts";
 import { addForwarded } from "./forwarded.ts";
+import { validatePage } from "./web-page.ts";
 
 const NAMES_PROXY =
   "the request names this proxy as its host; request NAME.mesh through it, as with curl -x";
@@ -32,7 +33,9 @@ export function readDestination(
   mode: ListenerMode,
   context: ClientContext,
 ): Destination | GrapevineError {
-  const destination = destinationOf(parsed, mode);
+  const refusesPages = mode.kind === "service" && mode.refusesPages === true;
+  const problem = refusesPages ? validatePage(parsed, mode.service, context) : undefined;
+  const destination = problem ?? destinationOf(parsed, mode);
   if ("code" in destination) return new GrapevineError(destination.code, destination.message);
   // A tunnel to the proxy itself is detected when its connection arrives.
   const isPlain = destination.kind === "outside" && parsed.request.method !== "CONNECT";
@@ -50,18 +53,20 @@ export function readOutboundRequest(
   destination: Destination,
   conn: Conn,
   mode: ListenerMode,
-  listener: string,
+  context: ClientContext,
   user: ProxyUser | undefined,
 ): OutboundRequest {
   const deadlineLeftMs = head.isGrpc ? grpcTimeoutMs(headField("grpc-timeout")) : undefined;
   const entry = entryOf(mode, conn.serverName);
   if (destination.kind === "mesh") {
-    addForwarded(conn.address, request.authority, entry?.scheme ?? "http");
+    const { address } = conn;
+    const isTrusted = head.isForwarded && context.isTrustedProxy?.(address) === true;
+    addForwarded(address, request.authority, entry?.scheme ?? "http", isTrusted);
   }
   front.head = request;
   front.destination = destination;
   front.key = key;
-  front.listener = listener;
+  front.listener = context.name;
   front.remote = conn.remote;
   front.deadlineLeftMs = deadlineLeftMs;
   front.entry = entry;

@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 const PACKAGES = {
   curl: "curl",
   ip: "iproute2",
+  nginx: "nginx",
   promtool: "prometheus",
   prometheus: "prometheus",
   chromium: "chromium",

@@ -30,6 +30,7 @@ import { clientName } from "./connection-context.ts";
 import { acceptLast } from "./last-connections.ts";
 import { type CertificateFor, type ClientCertificates, secureServer } from "./secure-server.ts";
 import { readServerName } from "./server-name.ts";
+import { trustedProxies } from "./trusted-proxies.ts";
 import type { WildcardPorts } from "./wildcard-ports.ts";
 
 export type { ListenerMode } from "../../core/outbound/destination.ts";
@@ -77,6 +78,10 @@ export interface ListenerOptions {
   readonly opened?: Promise<void>;
   /** Whether this process itself has opened the connection, which indicates a loop. */
   readonly isOwn?: (socket: net.Socket) => boolean;
+  /** Hosts whose web pages may use a listener for local programs: NAME, *.DOMAIN or *. */
+  readonly allowedHosts?: readonly string[];
+  /** Networks whose forwarding fields are believed, as ADDRESS/BITS. */
+  readonly trustedProxies?: readonly string[];
 }
 
 export interface HttpListenerOptions extends ListenerOptions {
@@ -338,6 +343,8 @@ class ListenerServer implements ReplaceableListener {
       get isRetiring() {
         return isRetiring();
       },
+      allowedHosts: options.allowedHosts,
+      isTrustedProxy: trustedProxies(options.trustedProxies ?? [], mode.kind === "gateway"),
       protocolOf: options.protocolOf ?? (() => undefined),
       userOf: options.userOf ?? (() => undefined),
       isOwnAddress: (host, port) => port === this.port && this.#isOwnHost(host),

@@ -55,6 +55,24 @@ describe("defaults", () => {
     });
   });
 
+  it("trust no proxy and allow no host, unless they are named", () => {
+    expect(loadDev({}).config).toMatchObject({ allowedHosts: [], trustedProxies: [] });
+    const named = {
+      "allow-host": ["Shop.example.", "*.example.org", "*"],
+      "trusted-proxy": ["10.0.0.5", "fd00::/64"],
+    };
+    expect(loadDev(named).config).toMatchObject({
+      allowedHosts: ["shop.example", "*.example.org", "*"],
+      trustedProxies: ["10.0.0.5/32", "fd00::/64"],
+    });
+    for (const host of ["https://a.example", "a.example:80", "*example.org", "*."]) {
+      expect(() => loadDev({ "allow-host": [host] })).toThrow("--allow-host: expects a host");
+    }
+    for (const network of ["lb.example", "10.0.0.0/33", "10.0.0.0/", "::/129"]) {
+      expect(() => loadDev({ "trusted-proxy": [network] })).toThrow("--trusted-proxy: expects");
+    }
+  });
+
   it("come with a warning if virtual addresses are on but DNS is off", () => {
     const { warnings } = loadDev({ dns: "off", vip: "127.77.0.0/16" });
     expect(warnings).toEqual([expect.stringMatching("^--vip: has no effect with --dns off")]);

@@ -1,19 +1,22 @@
 import { describe, expect, it } from "vitest";
-import { destinationOf } from "../../../core/outbound/destination.ts";
+import { validatePage } from "../../../core/outbound/web-page.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import { readRequest } from "../http/parsed.ts";
 
-const service = "shop/web" as ServiceKey;
+/** What a page cannot remove from a request to a site without TLS. */
+const UNFORGEABLE = ["Connection: keep-alive", "Accept-Encoding: gzip, deflate"];
+const BROWSER = [...UNFORGEABLE, "User-Agent: Mozilla/5.0"];
+const FORWARDED = "X-Forwarded-For: 192.0.2.1";
 
-/**
- * Returns how a listener of shop/web handles a request with these fields: "served", or the error
- * code.
- */
-function verdict(fields: readonly string[], refusesPages = true): string {
-  const request = readRequest(["GET / HTTP/1.1", ...fields, "", ""].join("\r\n"));
+/** The message with which a listener of shop/web refuses a request with these fields. */
+function refusal(
+  fields: readonly string[],
+  { port = 9000, version = "1.1", allowedHosts = [] as string[] } = {},
+): string | undefined {
+  const request = readRequest([`GET / HTTP/${version}`, ...fields, "", ""].join("\r\n"));
   if ("code" in request) throw new Error(request.message);
-  const destination = destinationOf(request, { kind: "service", service, port: 80, refusesPages });
-  return "code" in destination ? destination.code : "served";
+  const isOwnAddress = (_: string, other: number) => other === port;
+  return validatePage(request, "shop/web" as ServiceKey, { isOwnAddress, allowedHosts })?.message;
 }
 
 describe("a listener for local programs", () => {
@@ -27,18 +30,26 @@ describe("a listener for local programs", () => {
     ["web"],
     ["192.0.2.1"],
   ])("accepts %s as host", (host) => {
-    expect(verdict([`Host: ${host}`])).toBe("served");
+    expect(refusal([`Host: ${host}`, ...BROWSER])).toBeUndefined();
   });
 
   it.each([
     ["rebound.example.org"],
     ["web.mesh"],
     ["web.shop.mesh.example.org"],
-    ["127.0.0.1.example.org:9000"],
+    ["127.0.0.1.example.org"],
     ["localhost.example.org"],
-  ])("refuses %s as host, which a page may have rebound to loopback", (host) => {
-    expect(verdict([`Host: ${host}`])).toBe("cross_origin");
-    expect(verdict([`Host: ${host}`, "X-Forwarded-For: 192.0.2.1"])).toBe("cross_origin");
+  ])("refuses a page at %s, whatever fields it sets", (host) => {
+    const remedy = `--allow-host ${host}`;
+    for (const own of [[], [FORWARDED], ["User-Agent: curl", "X-Real-IP: ::1", "Forwarded: x"]]) {
+      const fields = [...UNFORGEABLE, ...own];
+      expect(refusal([`Host: ${host}:9000`, ...fields])).toContain(remedy);
+      expect(refusal([`Host: ${host}`, ...fields], { port: 80 })).toContain(remedy);
+      // Through a tunnel.
+      expect(refusal([`Host: ${host}:8080`, ...fields])).toContain(remedy);
+    }
+    const socket = ["Connection: Upgrade", "Upgrade: websocket", "User-Agent: Mozilla/5.0"];
+    expect(refusal([`Host: ${host}`, ...socket], { port: 80 })).toContain(remedy);
   });
 
   it.each([
@@ -48,7 +59,9 @@ describe("a listener for local programs", () => {
     ["Origin: http://127.0.0.1.example.org"],
     ["Origin: null"],
   ])("refuses requests from pages of other sites: %s", (field) => {
-    expect(verdict(["Host: localhost:9000", field])).toBe("cross_origin");
+    const fields = ["Host: localhost:9000", field, ...BROWSER];
+    expect(refusal(fields)).toContain("--allow-host");
+    expect(refusal(fields, { allowedHosts: ["*"] })).toBeUndefined();
   });
 
   it.each([
@@ -57,16 +70,46 @@ describe("a listener for local programs", () => {
     ["Origin: http://localhost:3000"],
     ["Origin: http://web.shop.mesh"],
   ])("accepts pages of its own host, and addresses typed by a person: %s", (field) => {
-    expect(verdict(["Host: localhost:9000", field])).toBe("served");
+    expect(refusal(["Host: localhost:9000", field, ...BROWSER])).toBeUndefined();
   });
 
-  it("accepts the visitors of a reverse proxy on its host", () => {
-    const fields = ["Host: 127.0.0.1:9000", "X-Forwarded-For: 192.0.2.1"];
-    const visitor = ["Sec-Fetch-Site: cross-site", "Origin: https://shop.example.org"];
-    expect(verdict([...fields, ...visitor])).toBe("served");
+  it.each([9000, 80])("on port %d accepts the visitors of a reverse proxy", (port) => {
+    const visitor = [
+      "Sec-Fetch-Site: cross-site",
+      "Origin: https://pay.example",
+      "Range: bytes=1-",
+    ];
+    const site = ["Host: shop.example.org", ...visitor];
+    for (const fields of [
+      [`Host: 127.0.0.1:${port}`, FORWARDED, ...visitor, ...BROWSER],
+      [...site, FORWARDED],
+      [...site, "X-Real-IP: 192.0.2.1", "Connection: close"],
+      [...site, FORWARDED, "Connection: upgrade", "Upgrade: websocket"],
+      [...site, "Via: 1.1 proxy", ...BROWSER],
+    ]) {
+      expect(refusal(fields, { port })).toBeUndefined();
+    }
+    expect(refusal(site, { port, version: "1.0" })).toBeUndefined();
   });
 
-  it("is unrestricted on addresses other than loopback", () => {
-    expect(verdict(["Host: shop.example.org", "Sec-Fetch-Site: cross-site"], false)).toBe("served");
+  it("accepts programs that send another Host or Origin", () => {
+    expect(refusal(["Host: shop.example", ...UNFORGEABLE])).toBeUndefined();
+    expect(refusal(["Host: shop.example", "User-Agent: curl/8"], { port: 80 })).toBeUndefined();
+    expect(refusal(["Host: web", "Origin: https://shop.example", ...UNFORGEABLE])).toBeUndefined();
+  });
+
+  it("accepts the hosts and origins that are allowed, and no others", () => {
+    const options = { allowedHosts: ["shop.example", "*.example.org"] };
+    const isServed = (host: string) =>
+      [
+        refusal([`Host: ${host}:9000`, `Origin: http://${host}:9000`, ...BROWSER], options),
+        refusal(["Host: web", `Origin: https://${host}`, "Sec-Fetch-Site: cross-site"], options),
+      ].map((message) => message === undefined);
+    for (const host of ["SHOP.example", "a.b.example.org"]) {
+      expect(isServed(host)).toEqual([true, true]);
+    }
+    for (const host of ["a.shop.example", "example.org", "badexample.org"]) {
+      expect(isServed(host)).toEqual([false, false]);
+    }
   });
 });
