@@ -131,3 +131,11 @@ export function isRequestErrorCode(code: string): code is RequestErrorCode {
 export function isLocalErrorCode(code: string): code is LocalErrorCode {
   return Object.hasOwn(LOCAL_ERRORS, code);
 }
+
+/** The error of a request whose response has not begun in time; it names the setting that lifts the limit. */
+export function idleTimeout(what: string): GrapevineError {
+  return new GrapevineError("idle_timeout", `${what}; ${IDLE_TIMEOUT_REMEDY}`);
+}
+
+export const IDLE_TIMEOUT_REMEDY =
+  "if it may take longer, set timeouts.request in an HTTPRoute of the service";

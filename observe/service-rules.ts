@@ -1,6 +1,7 @@
 /** What is wrong with a service as a whole: no instance, errors everywhere, limits, refused callers. */
 
 import { isActorService } from "../core/actors/definition.ts";
+import { IDLE_TIMEOUT_REMEDY } from "../core/errors.ts";
 import type { Finding } from "./contract.ts";
 import type { Facts, FindingsOf } from "./facts.ts";
 import { formatRate, formatShare, listNames, plural, shortService } from "./format.ts";
@@ -151,6 +152,12 @@ function diagnose(service: JudgedService, facts: Facts): Pick<Finding, "reason" 
     return {
       reason: `These requests of ${callers} reach no instance.`,
       remedy: "Correct the caller or the route; for the reason: grapevine explain --last 20",
+    };
+  }
+  if (failure === "idle_timeout") {
+    return {
+      reason: "Its responses do not begin within a minute.",
+      remedy: `Read the log of ${name} on ${first.agent}; ${IDLE_TIMEOUT_REMEDY}`,
     };
   }
   return {

@@ -9,7 +9,7 @@
  * NTLM and Negotiate log in a connection. Such a one belongs to the client connection that logged
  * in, and stays open as long as that one does.
  */
-import { GrapevineError } from "../errors.ts";
+import { GrapevineError, idleTimeout } from "../errors.ts";
 import { RESPONSE_HEAD_IDLE_MS } from "../limits.ts";
 import type { Clock } from "../seams.ts";
 import type { Dialer } from "../sockets.ts";
@@ -157,7 +157,7 @@ export class Http1Pool<Target> implements ConnectionPool {
       now - served.movedAt > responseHeadIdleMs
     ) {
       const message = `${this.name} was silent for ${responseHeadIdleMs} ms before its response`;
-      connection.break("idle_timeout", message);
+      connection.break("idle_timeout", idleTimeout(message).message);
     }
   }
 

@@ -2,9 +2,10 @@
  * HTTP/2 connections to one instance. Requests share a connection as long as it accepts more;
  * another is opened when it is full or about to close.
  */
+
 import { SCRATCH } from "../bytes/arena.ts";
 import { LinkedList } from "../collections/linked-list.ts";
-import { GrapevineError, isRequestErrorCode } from "../errors.ts";
+import { GrapevineError, idleTimeout, isRequestErrorCode } from "../errors.ts";
 import { section } from "../http/field-lines.ts";
 import { head } from "../http/head.ts";
 import { type ConnectionOwner, Http2Connection, STREAMS_MAX } from "../http2/connection.ts";
@@ -269,7 +270,7 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
       if (now - served.enteredAt > RECALL_MS) served.releaseCopy();
       if (served.isPatient || served.hasHead || now - served.movedAt <= forMs) continue;
       const message = `${this.#name} was silent for ${forMs} ms before its response`;
-      served.fail(new GrapevineError("idle_timeout", message));
+      served.fail(idleTimeout(message));
     }
   }
 

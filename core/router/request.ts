@@ -5,7 +5,12 @@
  * record is published.
  */
 import { buffer, SCRATCH } from "../bytes/arena.ts";
-import { GrapevineError, isRequestErrorCode, type RequestErrorCode } from "../errors.ts";
+import {
+  GrapevineError,
+  idleTimeout,
+  isRequestErrorCode,
+  type RequestErrorCode,
+} from "../errors.ts";
 import type { BodyReader } from "../http/body.ts";
 import { head, REFUSED } from "../http/head.ts";
 import { isIdempotent, isSafe } from "../http/idempotence.ts";
@@ -287,7 +292,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     if (this.#isPatient || this.#deadlineAt !== undefined || attempt.deadline !== undefined) return;
     const seconds = Math.round(silentMs / 1000);
     const what = `${this.#nameOfTarget()} sent no response head in ${seconds} s of silence`;
-    const error = new GrapevineError("idle_timeout", what);
+    const error = idleTimeout(what);
     this.#dropRival(error);
     this.#breakOff(error);
   }

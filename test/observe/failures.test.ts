@@ -50,6 +50,13 @@ describe("the verdict", () => {
     ]);
   });
 
+  it("names the setting that lets a long poll outlast the minute", () => {
+    const { findings } = answersTo({ status: 504, error: "idle_timeout" }).verdict;
+    expect(findings.map(({ remedy }) => remedy)).toEqual([
+      expect.stringContaining("timeouts.request"),
+    ]);
+  });
+
   it("mentions that a service itself rejects every request", () => {
     expect(answersTo({ status: 403 }).verdict.summary).toContain(
       "Services reject 100% of their clients' requests, mostly with 403.",
