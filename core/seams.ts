@@ -83,6 +83,8 @@ export interface ControlListener {
 /** An encrypted connection of the data plane, as seen by its user. */
 export interface LinkChannel {
   readonly peer: NodeId;
+  /** The peer's IP address, unless it is connected through loopback. */
+  readonly peerAddress?: string | undefined;
   /** True if this side dialled. */
   readonly dialer: boolean;
   /** Unix milliseconds at which the peer's certificate expires. */

@@ -97,11 +97,12 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
       return;
     }
     const hasDeadline = opening.deadlineLeftMs !== undefined;
+    const { peerAddress } = stream.carrier;
     const place = this.#find(stream.carrier.peer, isTunnel, opening);
     const body =
       isTunnel || place instanceof GrapevineError
         ? start
-        : readArrivedRequest(word, start, end, place.isOutside ? "" : place.caller);
+        : readArrivedRequest(word, start, end, place.isOutside ? "" : place.caller, peerAddress);
     const error = place instanceof GrapevineError ? place : body;
     if (place instanceof GrapevineError || body instanceof GrapevineError) {
       stream.reset(error as GrapevineError);

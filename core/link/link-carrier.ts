@@ -13,6 +13,7 @@ import type { Lane } from "./lane.ts";
 /** The part of a link that its streams need. */
 export interface CarrierHost {
   readonly peer: NodeId;
+  readonly peerAddress: string | undefined;
   readonly held: HeldBytes;
   /** The peer accepts negative credit. */
   readonly mayNarrow: boolean;
@@ -53,7 +54,7 @@ export class LinkCarrier extends Carrier {
   #widestBytes = WINDOW_BYTES_MAX;
 
   constructor(host: CarrierHost, lane: Lane, owner: { readonly acceptStream: AcceptStream }) {
-    super(host.peer);
+    super(host.peer, host.peerAddress);
     this.#host = host;
     this.#lane = lane;
     this.#owner = owner;

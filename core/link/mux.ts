@@ -284,6 +284,10 @@ export class Mux implements FrameSink, CarrierHost {
     return (this.#hello?.version ?? 0) >= NEGATIVE_CREDIT_VERSION;
   }
 
+  get peerAddress(): string | undefined {
+    return this.#channel.peerAddress;
+  }
+
   get acceptsExtension(): boolean {
     return Math.min(this.#hello?.version ?? 0, this.config.version) >= OPENING_EXTENSION_VERSION;
   }

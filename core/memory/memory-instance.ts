@@ -78,7 +78,8 @@ export function acceptInMemory<Instance extends LocalInstance>(
       return;
     }
     const caller = gate.callerOf(peer, wanted.workload);
-    const request = kind === "tcp" ? TUNNEL : readRequest(word, start, end, caller);
+    const request =
+      kind === "tcp" ? TUNNEL : readRequest(word, start, end, caller, stream.carrier.peerAddress);
     if (request instanceof GrapevineError) {
       stream.reset(request);
       return;
@@ -124,8 +125,9 @@ function readRequest(
   at: number,
   end: number,
   caller: string,
+  peerAddress: string,
 ): RequestHead | GrapevineError {
-  const next = readArrivedRequest(word, at, end, caller);
+  const next = readArrivedRequest(word, at, end, caller, peerAddress);
   if (next instanceof GrapevineError) return next;
   bodyStart = next;
   const line = readText(SCRATCH, section.start);

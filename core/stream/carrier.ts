@@ -43,6 +43,8 @@ const SMALL_BODY_BYTES = 64 * 1024;
 export abstract class Carrier implements PageHolder {
   /** The node at the other end. */
   readonly peer: NodeId;
+  /** Its IP address; "" if it is on this host. */
+  readonly peerAddress: string;
   /** Id of the last stream that was accepted from the peer. */
   lastServed = 0;
   /** The frames being collected include some of streams that the peer has opened. */
@@ -57,7 +59,8 @@ export abstract class Carrier implements PageHolder {
   #at = 0;
   #burst = 0;
 
-  protected constructor(peer: NodeId) {
+  protected constructor(peer: NodeId, peerAddress = "") {
+    this.peerAddress = peerAddress;
     this.peer = peer;
   }
 

@@ -57,21 +57,14 @@ const USES: Readonly<Record<string, Use>> = {
     return status === 200;
   },
 
-  async "a forward takes any Host and Origin"(user, version) {
-    const [agent, port] = [await user.start(version, "a"), await freePort()];
-    await user.must(
-      version,
-      `register web --port ${await user.fleet.server((_, response) => response.end())}`,
-      agent,
-    );
-    await user.must(version, `forward web 127.0.0.1:${port}`, agent);
-    await answers(agent, "http://web.mesh/");
-    const headers = [{ host: "shop.example" }, { origin: "https://shop.example" }];
-    const all = await Promise.all(
-      headers.map((each) => request({ host: "127.0.0.1", port, headers: each })),
-    );
-    return all.every(({ status }) => status === 200);
-  },
+  "a forward takes any Host and Origin": (user, version) =>
+    forwardTakes(user, version, () => [
+      { host: "shop.example" },
+      { origin: "https://shop.example" },
+    ]),
+
+  "a forward takes what a web page could send": (user, version) =>
+    forwardTakes(user, version, (port) => [{ host: `shop.example:${port}` }]),
 
   async "ca issue needs no --services"(user, version) {
     await user.must(version, "ca init ca --trust-domain example.org");
@@ -132,6 +125,22 @@ const USES: Readonly<Record<string, Use>> = {
     );
   },
 };
+
+async function forwardTakes(
+  user: User,
+  version: Version,
+  headersFor: (port: number) => readonly Record<string, string>[],
+): Promise<boolean> {
+  const [agent, port] = [await user.start(version, "a"), await freePort()];
+  const served = await user.fleet.server((_, response) => response.end());
+  await user.must(version, `register web --port ${served}`, agent);
+  await user.must(version, `forward web 127.0.0.1:${port}`, agent);
+  await answers(agent, "http://web.mesh/");
+  const all = await Promise.all(
+    headersFor(port).map((headers) => request({ host: "127.0.0.1", port, headers })),
+  );
+  return all.every(({ status }) => status === 200);
+}
 
 async function startsAlone(version: Version, option: string): Promise<boolean> {
   const options = `{ dev: true, logLevel: "fatal", join: ["127.0.0.1:${await freePort()}"], ${option} }`;

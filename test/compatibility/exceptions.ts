@@ -8,7 +8,8 @@ export const EXCEPTIONS = {
   "link protocol 1 is retired": "agents older than bb759c6a are upgraded all at once",
   "createNode rejects while no seed answers": "starting alone lost writes; see mayStartAlone",
   "new Unix sockets under --socket-group need --socket-targets": "the group could reach any socket",
+  "a forward takes what a web page could send": "any site could call the service; see --allow-host",
 } as const;
 
 /** Defects that are not fixed yet. */
-export const EXPECTED_FAILURES: readonly string[] = ["a forward takes any Host and Origin"];
+export const EXPECTED_FAILURES: readonly string[] = [];

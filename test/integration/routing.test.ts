@@ -171,7 +171,9 @@ describe("a forwarded port", () => {
     const { listen } = JSON.parse(added.stdout) as { listen: string };
     const viaForward = { ...a, proxy: listen };
     expect((await get(viaForward, "http://anything/")).status).toBe(200);
-    expect(await get(viaForward, "http://rebound.example.org/")).toMatchObject({
+    expect((await get(viaForward, "http://shop.example.org/")).status).toBe(200);
+    const rebound = listen.replace("127.0.0.1", "rebound.example.org");
+    expect(await get(viaForward, `http://${rebound}/`)).toMatchObject({
       status: 403,
       headers: { "grapevine-error": expect.stringMatching(/^cross_origin; /) },
     });

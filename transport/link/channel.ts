@@ -7,6 +7,7 @@ import type { Socket } from "node:net";
 import { BATCH_BYTES_MAX } from "../../core/link/config.ts";
 import type { CloseReason, LinkChannel } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
+import { isLoopback } from "../addresses.ts";
 import type { CipherStates } from "../crypto/cipher-state.ts";
 import type { PeerVerdict } from "../identity/peer-check.ts";
 import { SealedSocket } from "./sealed-socket.ts";
@@ -70,6 +71,7 @@ export function handshakeFailure(error: unknown): CloseReason {
 
 export class SealedChannel implements LinkChannel {
   readonly peer: NodeId;
+  readonly peerAddress: string | undefined;
   readonly dialer: boolean;
   readonly #options: SealedChannelOptions;
   readonly #socket: SealedSocket;
@@ -81,6 +83,8 @@ export class SealedChannel implements LinkChannel {
 
   constructor(socket: Socket, states: CipherStates, options: SealedChannelOptions) {
     this.peer = options.peer;
+    const address = (socket.remoteAddress ?? "").replace(/^::ffff:|%.*/g, "");
+    this.peerAddress = address === "" || isLoopback(address) ? undefined : address;
     this.dialer = options.dialer;
     this.#options = options;
     this.#certificate = options.certificate;
