@@ -1,13 +1,15 @@
 /**
  * Extracts a message body from its framing (RFC 9112 §6 and §7): a fixed length, chunked, or
  * everything until the connection ends. Chunk size lines that two readers could interpret
- * differently (white space, a bare LF, a sign, "0x", an overflow) are refused. An unfinished line
- * is left unread, to be passed again with what follows it.
+ * differently (white space, a bare LF, a sign, "0x", an overflow) are refused. A server may pad them
+ * and omit the CR, as long as they have no extension. An unfinished line is left unread, to be
+ * passed again with what follows it.
  */
 import { copyBytes, memory } from "../bytes/arena.ts";
 import { CHUNK_EXTENSION_BYTES_MAX } from "../limits.ts";
 import { bad, CR, head, LF, MORE, REFUSED, SPACE } from "./head.ts";
 import { parseTrailers } from "./parse.ts";
+import { parseServerTrailers } from "./repair.ts";
 
 export const BODY_NONE = 0;
 export const BODY_SIZED = 1;
@@ -25,6 +27,10 @@ const IN_TRAILERS = 3;
 const SIZE_LINE_BYTES = 1024;
 /** Larger sizes would exceed what a double can count exactly. */
 const SIZE_DIGITS_MAX = 13;
+/** Some servers pad sizes with zeros to the width of 64 bits. */
+const PADDED_DIGITS_MAX = 16;
+
+const SIZE_MAX = 16 ** SIZE_DIGITS_MAX - 1;
 
 const HEX = new Int8Array(256).fill(-1);
 for (let digit = 0; digit < 10; digit += 1) HEX[48 + digit] = digit;
@@ -38,10 +44,17 @@ export class BodyReader {
   bytes = 0;
   /** The last `take` has written trailer fields, and nothing else. */
   hasTrailers = false;
+  /** A chunk has ended in a bare LF, so the server may have miscounted. */
+  isBent = false;
+  readonly #isOfServer: boolean;
   #state = IN_SIZE_LINE;
   /** Bytes left of the body or of the current chunk. */
   #left = 0;
   #extensionBytes = 0;
+
+  constructor(isOfServer = false) {
+    this.#isOfServer = isOfServer;
+  }
 
   begin(kind: number, length: number): void {
     this.kind = kind === BODY_SIZED && length === 0 ? BODY_NONE : kind;
@@ -49,7 +62,7 @@ export class BodyReader {
     this.#left = kind === BODY_SIZED ? length : Number.MAX_SAFE_INTEGER;
     this.#extensionBytes = 0;
     this.bytes = 0;
-    this.hasTrailers = false;
+    this.hasTrailers = this.isBent = false;
   }
 
   /** The number of bytes that will certainly follow, which is known for sized bodies only. */
@@ -106,7 +119,7 @@ export class BodyReader {
   }
 
   #takeTrailers(at: number, end: number, to: number): number {
-    const next = parseTrailers(at, end, to);
+    const next = this.#isOfServer ? parseServerTrailers(at, end, to) : parseTrailers(at, end, to);
     if (next < 0) return next;
     this.hasTrailers = head.end > to;
     this.kind = BODY_NONE;
@@ -116,6 +129,11 @@ export class BodyReader {
   /** Reads the CR LF after a chunk, or the size line of the next one. */
   #takeLine(at: number, end: number): number {
     if (this.#state === AFTER_DATA) {
+      if (memory[at] === LF && this.#isOfServer) {
+        this.isBent = true;
+        this.#state = IN_SIZE_LINE;
+        return at + 1;
+      }
       if (memory[at] !== CR) return bad("a chunk that is longer than its size");
       if (end - at < 2) return MORE;
       if (memory[at + 1] !== LF) return bad("a chunk that ends in CR without LF");
@@ -128,7 +146,8 @@ export class BodyReader {
       size = size * 16 + (HEX[memory[at] as number] as number);
       at += 1;
     }
-    if (at - first > SIZE_DIGITS_MAX) return bad("a chunk size that is too large");
+    const digitsMax = this.#isOfServer ? PADDED_DIGITS_MAX : SIZE_DIGITS_MAX;
+    if (at - first > digitsMax || size > SIZE_MAX) return bad("a chunk size that is too large");
     if (at === end) return MORE;
     if (at === first) return bad("a chunk size that is not a hexadecimal number");
     const next = this.#takeExtension(at, end);
@@ -142,21 +161,22 @@ export class BodyReader {
   #takeExtension(first: number, end: number): number {
     let at = first;
     while (at < end && (memory[at] === SPACE || memory[at] === 9)) at += 1;
-    if (at < end && at > first && memory[at] !== SEMICOLON)
+    const isBare = this.#isOfServer && at < end && memory[at] === LF;
+    if (at < end && at > first && memory[at] !== SEMICOLON && !this.#isOfServer)
       return bad("white space after a chunk size");
-    if (at < end && memory[at] !== SEMICOLON && memory[at] !== CR) {
+    if (at < end && memory[at] !== SEMICOLON && memory[at] !== CR && !isBare) {
       return bad("a chunk size that is not a hexadecimal number");
     }
     while (at < end && isExtension(memory[at] as number)) at += 1;
     if (at - first > SIZE_LINE_BYTES) return bad("a chunk extension that is too long");
     if (at + 1 >= end && (at === end || memory[at] === CR)) return MORE;
-    if (memory[at] !== CR || memory[at + 1] !== LF) {
+    if (!isBare && (memory[at] !== CR || memory[at + 1] !== LF)) {
       return bad("a chunk size line that does not end in CR LF");
     }
     this.#extensionBytes += at - first;
     if (this.#extensionBytes > CHUNK_EXTENSION_BYTES_MAX)
       return bad("chunk extensions that are too long in total");
-    return at + 2;
+    return isBare ? at + 1 : at + 2;
   }
 }
 

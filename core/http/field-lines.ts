@@ -451,7 +451,7 @@ export function removeFields(names: readonly string[]): void {
 }
 
 /** String.trim would also remove 0xA0, with which the UTF-8 form of some letters ends. */
-function trimmed(line: string, from: number): string {
+export function trimmed(line: string, from: number): string {
   let at = from;
   let end = line.length;
   while (at < end && isBlank(line.charCodeAt(at))) at += 1;

@@ -64,6 +64,24 @@ export function fieldText(text: string): string {
   return Buffer.from(text).toString("latin1");
 }
 
+const HIGH_BYTE = /[\x80-\xff]/;
+
+/** The reverse of `fieldText`. Bytes that are not UTF-8 stay as they are, which reads them as Latin-1. */
+export function decodedText(bytes: string): string {
+  if (!HIGH_BYTE.test(bytes)) return bytes;
+  const text = Buffer.from(bytes, "latin1").toString();
+  return fieldText(text) === bytes ? text : bytes;
+}
+
+/** Percent-encodes the bytes of a target that are outside ASCII. */
+export function asciiTarget(target: string): string {
+  if (!HIGH_BYTE.test(target)) return target;
+  return target.replace(
+    /[\x80-\xff]/g,
+    (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
+}
+
 /** Percent-encodes the characters of a path that a request target cannot contain. */
 export function targetText(path: string): string {
   return path.toWellFormed().replace(/[^!"$-~]+/g, encodeURIComponent);

@@ -7,6 +7,7 @@ import { readFields, section } from "../http/field-lines.ts";
 import { bad, head } from "../http/head.ts";
 import { parseRequest } from "../http/parse.ts";
 import { headField, writeFields } from "../http/rewrite-head.ts";
+import { asciiTarget } from "../http/syntax.ts";
 import { ADDED_HEAD_BYTES_MAX, HEAD_BYTES_MAX } from "../limits.ts";
 import { FLAG_UNSIZED } from "../stream/frames.ts";
 import type { ArrivedHead } from "./inbound-policy.ts";
@@ -22,7 +23,8 @@ export const ARRIVED_REQUEST: ArrivedHead = {
   },
   get path() {
     const line = requestLine();
-    return line.slice(line.indexOf(" ") + 1);
+    // No rule must be bypassed with the other spelling.
+    return asciiTarget(line.slice(line.indexOf(" ") + 1));
   },
   field: headField,
 };

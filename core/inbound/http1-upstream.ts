@@ -14,7 +14,7 @@ import {
 import { BODY_NONE, BODY_TUNNEL, BODY_UNTIL_CLOSE, BodyReader } from "../http/body.ts";
 import { head, MORE, REFUSED } from "../http/head.ts";
 import { SWITCHING_PROTOCOLS } from "../http/message.ts";
-import { parseResponse } from "../http/parse.ts";
+import { parseServerResponse } from "../http/repair.ts";
 import type { Conn, ConnHandler, SocketError } from "../sockets.ts";
 import { FLAG_TUNNEL, FLAG_UNREAD, FLAG_UNSIZED, INFORM, REPLY } from "../stream/frames.ts";
 import type { Http1UpstreamRequest, Server } from "./http1-upstream-request.ts";
@@ -51,7 +51,7 @@ export class Http1Upstream implements ConnHandler, Server {
   keepAliveMs: number | undefined;
   served: Http1UpstreamRequest | undefined;
   readonly #pool: ConnectionPool;
-  readonly #body = new BodyReader();
+  readonly #body = new BodyReader(true);
   #isReused = false;
   #hasBytes = false;
   /** The response is complete, but not the request, which the server may read on. */
@@ -206,7 +206,7 @@ export class Http1Upstream implements ConnHandler, Server {
 
   #readHead(served: Http1UpstreamRequest, at: number, end: number): number {
     const { stream } = served;
-    const next = parseResponse(at, end, stream.frame());
+    const next = parseServerResponse(at, end, stream.frame());
     if (next === MORE) return at;
     if (next === REFUSED) return REFUSED;
     const { status } = head;
@@ -260,7 +260,7 @@ export class Http1Upstream implements ConnHandler, Server {
 
   /** The connection can be reused if the server has received the whole request. */
   #complete(served: Http1UpstreamRequest, hasExcess: boolean): void {
-    const canGoOn = !hasExcess && this.#isKeptAlive && !this.isRetired;
+    const canGoOn = !hasExcess && this.#isKeptAlive && !this.isRetired && !this.#body.isBent;
     this.#isAnswered = !served.isWhole;
     if (this.#isAnswered) {
       if (!canGoOn) this.#endAnswered(served);

@@ -1,5 +1,5 @@
 /** Conditions on headers and query parameters, all of which must match. */
-import { fieldText } from "../../core/http/syntax.ts";
+import { decodedText, fieldText } from "../../core/http/syntax.ts";
 import { compilePattern, type Pattern } from "../documents/pattern.ts";
 import type { RequestFacts } from "./request-facts.ts";
 import type { ConditionSpec } from "./specs.ts";
@@ -13,9 +13,13 @@ export interface Condition {
 
 /** Header names are case-insensitive. If a stored object has a name twice, both entries apply. */
 export function headerConditions(specs: readonly ConditionSpec[] = []): readonly Condition[] {
-  return specs.map((spec) =>
-    conditionOf(spec.name.toLowerCase(), { ...spec, value: fieldText(spec.value) }),
-  );
+  return specs.map((spec) => {
+    const name = spec.name.toLowerCase();
+    const { value, pattern } = conditionOf(name, spec);
+    // Values arrive as bytes, and patterns match characters.
+    if (pattern === undefined) return { name, value: fieldText(value), pattern };
+    return { name, value, pattern: { fits: (bytes) => pattern.fits(decodedText(bytes)) } };
+  });
 }
 
 export function queryConditions(specs: readonly ConditionSpec[] = []): readonly Condition[] {
@@ -50,11 +54,11 @@ export function mismatchIn(
   const unmet = conditions.find((condition) => !fits(condition, read(condition.name)));
   if (unmet === undefined) return undefined;
   const { name, value, pattern } = unmet;
-  const expected = pattern === undefined ? `"${value}"` : `/${value}/`;
+  const expected = pattern === undefined ? `"${decodedText(value)}"` : `/${value}/`;
   const found = read(name);
   return found === undefined
     ? `${what} ${name} is missing; expects ${expected}`
-    : `${what} ${name} is "${found}", not ${expected}`;
+    : `${what} ${name} is "${decodedText(found)}", not ${expected}`;
 }
 
 function fits({ value, pattern }: Condition, found: string | undefined): boolean {

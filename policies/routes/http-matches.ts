@@ -6,6 +6,7 @@
  * matches that require a header or query parameter are indexed by its value.
  */
 
+import { asciiTarget, decodedText } from "../../core/http/syntax.ts";
 import { compilePattern, type Pattern } from "../documents/pattern.ts";
 import {
   type Condition,
@@ -209,11 +210,13 @@ export class HttpMatches {
 
   /** Returns the rank of the next match after `after`; -1 if there is none. */
   find(facts: RequestFacts, after = -1): number {
-    const { path } = facts;
+    // Exact paths and prefixes are written with escapes.
+    const path = asciiTarget(facts.path);
+    const text = path === facts.path ? path : decodedText(facts.path);
     const exact = this.#exact.get(path)?.find(facts, after) ?? -1;
     if (exact >= 0) return exact;
     for (const { rank, match } of this.#patterns) {
-      if (rank > after && fits(match, facts) && match.pattern?.fits(path) === true) return rank;
+      if (rank > after && fits(match, facts) && match.pattern?.fits(text) === true) return rank;
     }
     let end = path.length;
     if (end > this.#lengthMax + 1) end = path.lastIndexOf("/", this.#lengthMax);

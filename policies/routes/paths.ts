@@ -1,4 +1,5 @@
 /** Prefixes match whole path elements: /abc is a prefix of /abc/d, but not of /abcd. */
+import { asciiTarget } from "../../core/http/syntax.ts";
 import type { PathModifier } from "./specs.ts";
 
 const SLASH = 47;
@@ -22,7 +23,8 @@ export function modifiedTarget(target: string, prefix: string, modifier: PathMod
 
 function modifiedPath(path: string, prefix: string, modifier: PathModifier): string {
   if (modifier.type === "ReplaceFullPath") return rooted(modifier.replaceFullPath ?? "");
-  const rest = path.slice(normalPrefix(prefix).length);
+  // The prefix has matched the escapes of raw bytes.
+  const rest = (prefix.includes("%") ? asciiTarget(path) : path).slice(normalPrefix(prefix).length);
   const replacement = normalPrefix(modifier.replacePrefixMatch ?? "");
   return rooted(replacement + rest);
 }

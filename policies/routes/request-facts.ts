@@ -1,4 +1,5 @@
 /** The properties of a request that matches use. Each is read lazily, and only once. */
+import { decodedText } from "../../core/http/syntax.ts";
 import type { RoutedRequest } from "../../core/router/routing.ts";
 
 export class RequestFacts {
@@ -47,7 +48,7 @@ export class RequestFacts {
 }
 
 function decoded(text: string): string {
-  const spaced = text.replaceAll("+", " ");
+  const spaced = decodedText(text).replaceAll("+", " ");
   if (!spaced.includes("%")) return spaced;
   try {
     return decodeURIComponent(spaced);

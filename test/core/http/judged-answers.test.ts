@@ -93,6 +93,42 @@ describe("the response parser", () => {
       );
     });
 
+    const OK = "HTTP/1.1 200 OK\r\n";
+    const SIZED = "Content-Length: 2\r\n\r\nok";
+    const CHUNKED = "Transfer-Encoding: chunked\r\n";
+    const CHUNKS = "\r\n2\r\nok\r\n0\r\n\r\n";
+    const LENGTH = ["Content-Length", "2"];
+    it.each([
+      ["bare line feeds", "HTTP/1.1 200\nX: a\nContent-Length: 2\n\nok", ["X", "a", ...LENGTH], []],
+      ["one bare line feed", `${OK}Content-Length: 2\r\n\nok`, LENGTH, []],
+      ["a folded line", `${OK}X: a\r\n\t b\r\n${SIZED}`, ["X", "a b", ...LENGTH], []],
+      ["a space before a colon", `${OK}X : a\r\n${SIZED}`, ["X", "a", ...LENGTH], []],
+      ["an invalid name", `${OK}X (y): a\r\n: b\r\n${SIZED}`, LENGTH, []],
+      ["a control character", `${OK}X: a\x01b\r\n${SIZED}`, ["X", "a b", ...LENGTH], []],
+      ["a list of equal lengths", `${OK}Content-Length: 2, 2\r\n\r\nok`, LENGTH, []],
+      ["the coding identity", `${OK}Transfer-Encoding: identity\r\n${SIZED}`, LENGTH, []],
+      ["chunked in two fields", `${OK}${CHUNKED}${CHUNKED}${CHUNKS}`, [], []],
+      ["chunked twice in a field", `${OK}Transfer-Encoding: chunked, Chunked\r\n${CHUNKS}`, [], []],
+      ["bare line feeds in chunks", `${OK}${CHUNKED}\r\n1\no\n1\nk\n0\n\n`, [], []],
+      ["bare line feeds in trailers", `${OK}${CHUNKED}\r\n2\r\nok\r\n0\nX: a\n\n`, [], ["X", "a"]],
+      [
+        "padded chunk sizes",
+        `${OK}${CHUNKED}\r\n${"2".padStart(16, "0")}  \r\nok\r\n0 \r\n\r\n`,
+        [],
+        [],
+      ],
+    ])(
+      "is repaired if it has %s, however the bytes are split",
+      (_what, text, headers, trailers) => {
+        const whole = bytes(`${text}next`);
+        for (let cut = 0; cut < whole.length; cut += 1) {
+          const answer = read([whole.subarray(0, cut), whole.subarray(cut)]);
+          expect(answer).toMatchObject({ fault: undefined, body: "ok", trailers, excess: "next" });
+          expect(answer.heads[0]?.headers).toEqual(headers);
+        }
+      },
+    );
+
     it.each([
       [
         "both lengths",
@@ -106,8 +142,17 @@ describe("the response parser", () => {
       ["an obfuscated coding", "HTTP/1.1 200 OK\r\nTransfer-Encoding:\x0bchunked\r\n\r\n0\r\n\r\n"],
       ["a space before a colon", "HTTP/1.1 200 OK\r\nContent-Length : 2\r\n\r\nok"],
       ["a split head", "HTTP/1.1 200 OK\r\nLocation: /\rSet-Cookie: x\r\n\r\n"],
-      ["bare line feeds", "HTTP/1.1 200 OK\nContent-Length: 2\n\nok"],
-      ["a folded line", "HTTP/1.1 200 OK\r\nX: a\r\n b\r\nContent-Length: 2\r\n\r\nok"],
+      [
+        "bare line feeds and two lengths",
+        "HTTP/1.1 200 OK\nContent-Length: 2\nContent-Length: 3\n\n",
+      ],
+      ["a list of different lengths", "HTTP/1.1 200 OK\r\nContent-Length: 2, 3\r\n\r\nok"],
+      ["a folded length", "HTTP/1.1 200 OK\r\nContent-Length:\r\n 2\r\n\r\nok"],
+      ["a length in a folded line", "HTTP/1.1 200 OK\r\nX: a\r\n Content-Length: 2\r\n\r\nok"],
+      ["a length with a damaged name", "HTTP/1.1 200 OK\r\nContent-Length\v: 2\r\n\r\nok"],
+      ["a CR in a name", "HTTP/1.1 200 OK\r\nX\rContent-Length: 2\r\n\r\nok"],
+      ["a CR before trailers", `${OK}${CHUNKED}\r\n2\r\nok\r\n0\r\n\rX: a\r\nY: b\r\n\r\n`],
+      ["a null byte", "HTTP/1.1 200 OK\r\nX: \0\r\n\r\n"],
       ["HTTP/0.9", "ok"],
       ["HTTP/2", "HTTP/2 200\r\ncontent-length: 2\r\n\r\nok"],
       [

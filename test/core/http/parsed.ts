@@ -16,8 +16,9 @@ import {
 import { readFields, section } from "../../../core/http/field-lines.ts";
 import { head, MORE, REFUSED } from "../../../core/http/head.ts";
 import type { RawHeaders, ResponseHead } from "../../../core/http/message.ts";
-import { parseRequest, parseResponse } from "../../../core/http/parse.ts";
+import { parseRequest } from "../../../core/http/parse.ts";
 import { readParsedRequest } from "../../../core/http/parsed-request.ts";
+import { parseServerResponse } from "../../../core/http/repair.ts";
 import type { HttpProblem } from "../../../core/http/syntax.ts";
 
 /** A request as described by its head. */
@@ -146,12 +147,12 @@ export function answerByParser(pieces: readonly Uint8Array[], method = "GET", ma
     isTunnel: false,
     finished: false,
   };
-  const body = new BodyReader();
+  const body = new BodyReader(true);
   let hasHead = false;
   const rest = feed(pieces, (at, end) => {
     if (got.fault !== undefined || got.trailers !== undefined || got.isTunnel) return at;
     if (hasHead) return takeBody(body, got, at, end);
-    const next = parseResponse(at, end, SCRATCH);
+    const next = parseServerResponse(at, end, SCRATCH);
     if (next === MORE) return at;
     const isUnasked = next !== REFUSED && head.status === 101 && !mayUpgrade;
     if (next === REFUSED || isUnasked) {

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { READ, readText, writeText } from "../../../core/bytes/arena.ts";
 import { section } from "../../../core/http/field-lines.ts";
 import { head } from "../../../core/http/head.ts";
-import { readArrivedRequest } from "../../../core/inbound/arrived-head.ts";
+import { ARRIVED_REQUEST, readArrivedRequest } from "../../../core/inbound/arrived-head.ts";
 
 /** The fields after Host that the instance gets, or the reason for the refusal. */
 function arrived(fields: readonly string[], peerAddress?: string): string[] | string {
@@ -11,6 +11,12 @@ function arrived(fields: readonly string[], peerAddress?: string): string[] | st
   if (typeof next !== "number") return next.message;
   return readText(section.start, head.end).split("\r\n").slice(1, -1);
 }
+
+it("shows policies raw bytes of a target as the escapes that mean the same", () => {
+  const end = writeText("GET /caf\xc3\xa9 HTTP/1.1\r\nHost: web\r\n\r\n", READ);
+  expect(readArrivedRequest(0, READ, end, "")).toBe(end);
+  expect(ARRIVED_REQUEST.path).toBe("/caf%C3%A9");
+});
 
 describe("a caller on another host", () => {
   it.each([
