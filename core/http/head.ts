@@ -83,11 +83,11 @@ const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 /** The characters of methods and field names (tchar). */
 export const TOKEN = table(`${LETTERS}!#$%&'*+-.^_\`|~`);
 /**
- * The characters accepted in a request target: everything visible except "#". More than RFC 3986
- * allows, because existing clients send "|", "{", quotes and UTF-8 unescaped; none of these can end
- * the request line.
+ * The characters accepted in a request target: everything visible. More than RFC 3986 allows,
+ * because existing clients send "|", "{", "#", quotes and UTF-8 unescaped; none of these can end the
+ * request line.
  */
-export const TARGET = table(`${LETTERS}-._~:/?[]@!$&'()*+,;=%"<>\\^\`{|}`).fill(1, 128);
+export const TARGET = table(`${LETTERS}-._~:/?#[]@!$&'()*+,;=%"<>\\^\`{|}`).fill(1, 128);
 /** The characters accepted in a field value: tab, and everything but control characters. */
 export const VALUE = Uint8Array.from({ length: 256 }, (_, byte) =>
   byte === 9 || (byte >= 32 && byte !== 127) ? 1 : 0,

@@ -12,6 +12,9 @@ import { readFields, section, skipBlanks, trimBlanks } from "./field-lines.ts";
 import { COLON, head, LF } from "./head.ts";
 import { editFields, type HeaderEdit } from "./header-edits.ts";
 import type { RawHeaders } from "./message.ts";
+import { asciiTarget } from "./syntax.ts";
+
+const ESCAPE_BYTES_MAX = 8 * 1024;
 
 function headFields(): RawHeaders {
   return readFields(section.start, head.end);
@@ -78,6 +81,21 @@ export function rewriteRequest(
     section.start = writeText(`${method} ${target} HTTP/1.1\r\n`, SCRATCH);
   }
   writeFields(fields);
+}
+
+/**
+ * Limits the target of the request between `at` and `end` to what all agents accept: ASCII without a
+ * fragment. Returns the new end. A target that would outgrow its frame is left to be refused.
+ */
+export function escapeTarget(at: number, end: number): number {
+  const lineEnd = findLineEnd(at, end);
+  const line = readText(at, lineEnd);
+  const escaped = asciiTarget(line.replace(/^([^ ]* [^ #]*)#[^ ]*/, "$1"));
+  const added = escaped.length - line.length;
+  if (escaped === line || added > ESCAPE_BYTES_MAX) return end;
+  memory.copyWithin(lineEnd + added, lineEnd, end);
+  writeText(escaped, at);
+  return end + added;
 }
 
 export function rewriteResponse(edits: readonly HeaderEdit[]): void {

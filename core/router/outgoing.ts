@@ -7,6 +7,7 @@ import { endLine, memory, SCRATCH } from "../bytes/arena.ts";
 import { Kept } from "../bytes/kept.ts";
 import type { BodyReader } from "../http/body.ts";
 import { head, REFUSED, refuse } from "../http/head.ts";
+import { escapeTarget } from "../http/rewrite-head.ts";
 import { RETRYABLE_BODY_BYTES_MAX } from "../limits.ts";
 import { FLAG_END, FLAG_TUNNEL, FLAG_UNSIZED, OPEN } from "../stream/frames.ts";
 import { type Opening, writeOpening } from "../stream/opening.ts";
@@ -86,7 +87,10 @@ export class Outgoing {
   openStream(stream: Stream, opening: Opening): boolean {
     const { trailers } = this.#kept;
     const isWhole = this.#body.isDone && trailers === undefined && !this.#staysOpen;
-    const end = this.#kept.writeTo(writeOpening(opening, stream.frame()));
+    const start = writeOpening(opening, stream.frame());
+    let end = this.#kept.writeTo(start);
+    // Agents that know no extensions also refuse raw UTF-8 and fragments in a target.
+    if (!stream.carrier.acceptsExtension && this.#headBytes > 0) end = escapeTarget(start, end);
     const length = this.#kept.length - this.#headBytes;
     stream.send(isWhole ? this.#word | FLAG_END : this.#word, end, length);
     if (trailers !== undefined) stream.sendTrailers(trailers);

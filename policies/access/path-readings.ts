@@ -20,6 +20,8 @@ const DECODINGS_MAX = 3;
 export function readingsOf(target: string): readonly string[] {
   const query = target.indexOf("?");
   const path = query < 0 ? target : target.slice(0, query);
+  // Some servers end the path there, and others do not.
+  if (path.includes("#")) return [];
   if (PLAIN.test(path) && !DOTS_OR_SLASHES.test(path)) return [path];
   const text = fullyDecoded(path);
   const isPlain = PLAIN.test(path) && !path.includes("//");

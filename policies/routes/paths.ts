@@ -15,7 +15,7 @@ export function normalPrefix(value: string): string {
 
 /** Returns the rewritten target of a request that matched `prefix`, with its original query. */
 export function modifiedTarget(target: string, prefix: string, modifier: PathModifier): string {
-  const mark = target.indexOf("?");
+  const mark = target.search(/[?#]/);
   const path = mark < 0 ? target : target.slice(0, mark);
   const query = mark < 0 ? "" : target.slice(mark);
   return modifiedPath(path, prefix, modifier) + query;

@@ -7,11 +7,15 @@ export class RequestFacts {
   readonly path: string;
   /** The position of the query; -1 without one. */
   readonly #mark: number;
+  /** Without a fragment, which few clients send. */
+  readonly #target: string;
   #query: Map<string, string> | undefined;
 
   constructor(request: RoutedRequest) {
     this.request = request;
-    const { target } = request;
+    const fragment = request.target.indexOf("#");
+    const target = fragment < 0 ? request.target : request.target.slice(0, fragment);
+    this.#target = target;
     this.#mark = target.indexOf("?");
     this.path = this.#mark < 0 ? target : target.slice(0, this.#mark);
   }
@@ -36,7 +40,7 @@ export class RequestFacts {
     if (this.#mark < 0) return undefined;
     if (this.#query === undefined) {
       this.#query = new Map();
-      for (const part of this.request.target.slice(this.#mark + 1).split("&")) {
+      for (const part of this.#target.slice(this.#mark + 1).split("&")) {
         const equals = part.indexOf("=");
         const key = decoded(equals < 0 ? part : part.slice(0, equals));
         if (part === "" || this.#query.has(key)) continue;

@@ -10,7 +10,8 @@ import { type AgentProcess, CLI, eventually, Fleet } from "../integration/fleet.
 
 const PASSPHRASE = { GRAPEVINE_CA_PASSPHRASE: "" };
 const START_MS_MAX = 60_000;
-const SERVICE = `require("node:http").createServer((_, response) => response.end("hello"))
+const SERVICE = `require("node:http").createServer(({ url, headers }, response) =>
+  response.end(url === "/caller" ? headers["x-forwarded-for"] : "hello"))
   .listen(8080, "127.0.0.1", () => console.log("ready"))`;
 /** Names are looked up in the hosts file alone. */
 const MOUNT = 'mount --bind "$0/hosts" /etc/hosts && mount --bind "$0/nsswitch" /etc/nsswitch.conf';

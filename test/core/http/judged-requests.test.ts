@@ -178,7 +178,7 @@ describe("the request parser", () => {
     ["a space in the target", "GET /a b HTTP/1.1\r\nHost: a\r\n\r\n"],
     ["a control character in the target", "GET /\x7f HTTP/1.1\r\nHost: a\r\n\r\n"],
     ["a host outside ASCII", "GET http://\u00e4/ HTTP/1.1\r\nHost: a\r\n\r\n"],
-    ["a fragment", "GET /#x HTTP/1.1\r\nHost: a\r\n\r\n"],
+    ["a fragment in the host", "GET http://a#b/ HTTP/1.1\r\nHost: a\r\n\r\n"],
     ["HTTP/0.9", "GET /\r\n\r\n"],
     ["a version in lower case", "GET / http/1.1\r\nHost: a\r\n\r\n"],
     ["a version with more digits", "GET / HTTP/1.10\r\nHost: a\r\n\r\n"],

@@ -106,6 +106,8 @@ describe("AccessPolicy objects", () => {
       "/%2561dmin",
       "/admin;v=1/x",
       "/./admin",
+      "/admin#x",
+      "/v1/a#/../../admin",
     ];
     for (const path of spellings) {
       expect([path, judge([guarded], "a/b", `GET ${path}`)]).not.toContain("ok");

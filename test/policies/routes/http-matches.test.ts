@@ -48,3 +48,12 @@ describe("text outside ASCII", () => {
     expect(modifiedTarget(fieldText("/café/menu?a"), "/caf%C3%A9", modifier)).toBe("/bar/menu?a");
   });
 });
+
+it("matches and rewrites a target without regard to its fragment", () => {
+  expect(matches({ path: { type: "Exact", value: "/a" } }, "/a#b?c")).toBe(true);
+  expect(matches({ queryParams: [{ name: "q", value: "1" }] }, "/a?q=1#b")).toBe(true);
+  expect(matches({ queryParams: [{ name: "q", value: "1" }] }, "/a#b?q=1")).toBe(false);
+  expect(modifiedTarget("/a#b", "/a", { type: "ReplaceFullPath", replaceFullPath: "/c" })).toBe(
+    "/c#b",
+  );
+});

@@ -16,16 +16,16 @@ describe.skipIf(isMissing("curl"))("curl through the proxy", () => {
   });
   afterEach(() => rig.close());
 
-  it("sends raw UTF-8 in a query", async () => {
+  it("sends raw UTF-8 and a fragment", async () => {
     await rig.serveRaw("web", (socket) =>
       socket.once("data", (bytes: Buffer) =>
         socket.end(`HTTP/1.1 200 OK\r\n\r\n${bytes.toString().split(" ")[1]}`),
       ),
     );
     const { address } = await rig.listen();
-    const target = ["--request-target", "/?q=voilà語"];
+    const target = ["--request-target", "/?q=voilà語#x"];
     for (const version of ["--http1.1", "--http2-prior-knowledge"]) {
-      expect(await curl(version, ...target, "-H", "Host: web.mesh", address)).toBe("/?q=voilà語");
+      expect(await curl(version, ...target, "-H", "Host: web.mesh", address)).toBe("/?q=voilà語#x");
     }
   });
 
