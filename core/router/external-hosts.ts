@@ -19,8 +19,12 @@ export interface ExternalHost extends LocalInstance {
 export interface ExternalTls {
   /** Requests with the same value may share connections. */
   readonly id: string;
-  /** The name that the server's certificate must contain. */
+  /** Sent as SNI. The server's certificate must contain it, unless there are `subjectAltNames`. */
   readonly serverName: string;
+  /** The certificate must contain one of these, such as "DNS:a.example" or "URI:spiffe://a/b". */
+  readonly subjectAltNames?: readonly string[];
+  /** Any certificate is accepted. Only for health checks, which send no secrets. */
+  readonly isUnverified?: boolean;
   /** PEM; undefined for the system's trust store. */
   readonly authorities: readonly string[] | undefined;
   readonly protocols: readonly string[];

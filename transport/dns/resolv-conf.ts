@@ -19,6 +19,28 @@ export function readNameservers(text: string): string[] {
   });
 }
 
+interface Search {
+  readonly domains: readonly string[];
+  /** A name with fewer dots is tried in the domains first. */
+  readonly ndots: number;
+}
+
+/** The last "search" or "domain" line counts, and the environment overrides the file. */
+export function readSearch(text: string, env: NodeJS.ProcessEnv): Search {
+  const lines = [...text.matchAll(/^(?:search|domain)[ \t]+([^#;\n]*)/gm)];
+  const domains = (env["LOCALDOMAIN"] ?? lines.at(-1)?.[1] ?? "").split(/\s+/);
+  const options = [...(text.match(/^options\s.*/gm) ?? []), env["RES_OPTIONS"]].join(" ");
+  const ndots = [...options.matchAll(/\bndots:(\d+)/g)].at(-1)?.[1] ?? 1;
+  return { domains: domains.filter((each) => each !== "" && each !== "."), ndots: Number(ndots) };
+}
+
+/** The names to ask for, in order. */
+export function searchedNames(name: string, { domains, ndots }: Search): readonly string[] {
+  if (name.endsWith(".")) return [name];
+  const within = domains.map((domain) => `${name}.${domain}`);
+  return name.split(".").length > ndots ? [name, ...within] : [...within, name];
+}
+
 export function isResolvedStub(address: string): boolean {
   return RESOLVED_STUBS.includes(address);
 }
@@ -47,7 +69,7 @@ export class SystemServers {
   }
 }
 
-function modifiedAt(path: string): string {
+export function modifiedAt(path: string): string {
   const stats = statSync(path, { throwIfNoEntry: false });
   return stats === undefined ? "-" : `${stats.ino}:${stats.mtimeMs}:${stats.size}`;
 }

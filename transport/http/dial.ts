@@ -5,20 +5,24 @@
  * reason.
  */
 import type { LookupAddress } from "node:dns";
-import { lookup } from "node:dns/promises";
 import { closeSync, openSync, readlinkSync, realpathSync } from "node:fs";
 import net from "node:net";
 import { sep } from "node:path";
-import { connect as connectSecurely } from "node:tls";
 import { GrapevineError } from "../../core/errors.ts";
 import type { ExternalTls } from "../../core/router/external-hosts.ts";
 import { isOfThisHost } from "../addresses.ts";
+import { lookupHost } from "../dns/host-lookup.ts";
+import { raceAddresses } from "./address-race.ts";
+import { connectSecurely } from "./client-tls.ts";
 
 export type UpstreamTarget =
   | {
       readonly host: string;
       readonly port: number;
-      /** True: addresses that only this host should reach are refused as `egress_denied`. */
+      /**
+       * True: addresses that only this host should reach are refused as `egress_denied`. Absent for
+       * instances, for which 127.0.0.1 also stands for ::1.
+       */
       readonly isForRemote?: boolean;
       readonly tls?: ExternalTls;
     }
@@ -26,6 +30,7 @@ export type UpstreamTarget =
       readonly unix: string;
       /** The folder that must contain the socket once all links are resolved. */
       readonly within?: string;
+      readonly tls?: ExternalTls;
     };
 
 /** The target of a connection, for display. */
@@ -39,10 +44,11 @@ export function targetName(target: UpstreamTarget): string {
 /** Equal for targets that may share connections: those subject to the same checks. */
 export function targetKey(target: UpstreamTarget): string {
   const name = targetName(target);
-  if ("unix" in target) return target.within === undefined ? name : `${name} in ${target.within}`;
-  const whom = target.isForRemote === true ? " for remote clients" : "";
   const how = target.tls === undefined ? "" : ` with TLS of ${target.tls.id}`;
-  return name + whom + how;
+  if ("unix" in target)
+    return name + (target.within === undefined ? "" : ` in ${target.within}`) + how;
+  if (target.isForRemote === undefined) return name + how;
+  return `${name} for ${target.isForRemote ? "remote" : "local"} clients${how}`;
 }
 
 /** What a dial needs of the host. Tests pass one that cannot leave loopback. */
@@ -51,59 +57,97 @@ export interface Network {
   connect(options: TcpOptions, tls: ExternalTls | undefined): net.Socket;
 }
 
-export const SYSTEM_NETWORK: Network = {
-  lookup: (host) => lookup(host, { all: true }),
-  connect: (options, tls) => (tls === undefined ? net.connect(options) : dialSecure(options, tls)),
-};
+type TcpOptions = net.SocketConstructorOpts & net.TcpNetConnectOpts;
+
+export const SYSTEM_NETWORK: Network = { lookup: lookupHost, connect };
+
+function connect(options: net.NetConnectOpts, tls: ExternalTls | undefined): net.Socket {
+  return tls === undefined ? net.connect(options) : connectSecurely(options, tls);
+}
 
 export function dial(
   target: UpstreamTarget,
   options: net.SocketConstructorOpts = {},
   network = SYSTEM_NETWORK,
 ): net.Socket {
+  const { tls } = target;
   if ("unix" in target) {
-    const { unix, within } = target;
-    if (within === undefined) return net.connect({ ...options, path: unix });
-    return dialWithin(within, unix, options);
+    const open = (path: string) => connect({ ...options, path }, tls);
+    return target.within === undefined
+      ? open(target.unix)
+      : dialWithin(target.within, target.unix, open);
   }
-  const { host, port, isForRemote, tls } = target;
-  const isGuarded = isForRemote === true;
-  if (isGuarded && net.isIP(host) !== 0 && isOfThisHost(host)) return failing(ownHost(host));
-  return network.connect({ ...options, host, port, lookup: lookupIn(network, isGuarded) }, tls);
+  const { host, port, isForRemote } = target;
+  const place = { ...options, host, port };
+  if (host === IPV4_LOOPBACK && isForRemote === undefined) return dialInstance(place, tls, network);
+  if (net.isIP(host) === 0) return dialName(place, tls, network, isForRemote === true);
+  if (isForRemote === true && isOfThisHost(host)) return failing(ownHost(host));
+  return network.connect(place, tls);
 }
 
-type TcpOptions = net.SocketConstructorOpts & net.TcpNetConnectOpts;
+/** If `isGuarded`, the addresses that only this host should reach are left out. */
+function dialName(
+  place: TcpOptions & { readonly host: string },
+  tls: ExternalTls | undefined,
+  network: Network,
+  isGuarded: boolean,
+): net.Socket {
+  const { port, noDelay, keepAlive, keepAliveInitialDelay } = place;
+  const attempt = (host: string) =>
+    network.connect({ host, port, noDelay, keepAlive, keepAliveInitialDelay }, undefined);
+  const lookup: net.LookupFunction = (host, { all }, done) => {
+    const onFound = (found: readonly LookupAddress[]) => {
+      const addresses = found.filter(({ address }) => !isGuarded || !isOfThisHost(address));
+      const [first] = addresses;
+      if (first === undefined) return done(ownHost(host), []);
+      if (addresses.length > 1 && raceAddresses(socket, addresses, attempt)) return;
+      if (all === true) done(null, addresses);
+      else done(null, first.address, first.family);
+    };
+    network
+      .lookup(host)
+      .then(onFound)
+      .catch((error) => socket.destroy(error));
+  };
+  const socket = network.connect({ ...place, lookup }, tls);
+  return socket;
+}
 
-function dialSecure(options: TcpOptions, tls: ExternalTls): net.Socket {
-  const { serverName, authorities, protocols } = tls;
-  const socket = connectSecurely({
-    ...options,
-    servername: serverName,
-    ALPNProtocols: [...protocols],
-    ...(authorities === undefined ? {} : { ca: [...authorities] }),
+const IPV4_LOOPBACK = "127.0.0.1";
+const LOOPBACKS = [
+  { address: IPV4_LOOPBACK, family: 4 },
+  { address: "::1", family: 6 },
+];
+/** Only a refusal leads to ::1, and a full backlog does not. */
+const BOTH_LOOPBACKS: Partial<TcpOptions> = {
+  host: "localhost",
+  autoSelectFamily: true,
+  autoSelectFamilyAttemptTimeout: 600_000,
+  lookup: (_host, _options, done) => process.nextTick(done, null, LOOPBACKS),
+};
+/** Ports whose last connection was to 127.0.0.1. Their next one is spared the cost of a choice. */
+const ipv4Ports = new Set<number>();
+
+/** A program that was told to listen on "localhost" may have chosen ::1 alone. */
+function dialInstance(
+  place: TcpOptions,
+  tls: ExternalTls | undefined,
+  network: Network,
+): net.Socket {
+  const { port } = place;
+  if (ipv4Ports.has(port)) {
+    return network.connect(place, tls).on("error", ({ code }: NodeJS.ErrnoException) => {
+      if (code === "ECONNREFUSED") ipv4Ports.delete(port);
+    });
+  }
+  const socket = network.connect({ ...place, ...BOTH_LOOPBACKS }, tls);
+  return socket.once("connect", () => {
+    if (socket.remoteFamily === "IPv4") ipv4Ports.add(port);
   });
-  // Not among the options that TLS passes on.
-  return socket.setNoDelay(options.noDelay).setKeepAlive(options.keepAlive);
 }
 
 function failing(error: Error): net.Socket {
   return new net.Socket().destroy(error);
-}
-
-/** If `isGuarded`, the result leaves out the addresses that only this host should reach. */
-function lookupIn(network: Network, isGuarded: boolean): net.LookupFunction {
-  return (host, options, done) => {
-    network.lookup(host).then(
-      (found) => {
-        const addresses = found.filter(({ address }) => !isGuarded || !isOfThisHost(address));
-        const [first] = addresses;
-        if (first === undefined) done(ownHost(host), []);
-        else if (options.all === true) done(null, addresses);
-        else done(null, first.address, first.family);
-      },
-      (error) => done(error, []),
-    );
-  };
 }
 
 function ownHost(host: string): GrapevineError {
@@ -114,15 +158,14 @@ function ownHost(host: string): GrapevineError {
 /** Linux: refers to a file without opening it, to check it before connecting to it. */
 const O_PATH = 0o10000000;
 
-function dialWithin(folder: string, path: string, options: net.SocketConstructorOpts): net.Socket {
+function dialWithin(folder: string, path: string, open: (path: string) => net.Socket): net.Socket {
   let file: number | undefined;
   try {
     if (process.platform === "linux") file = openSync(path, O_PATH);
     // On other systems, the path could still be replaced between the two steps.
     const place = file === undefined ? realpathSync(path) : `/proc/self/fd/${file}`;
     const real = file === undefined ? place : readlinkSync(place);
-    if (real.startsWith(realpathSync(folder) + sep))
-      return net.connect({ ...options, path: place });
+    if (real.startsWith(realpathSync(folder) + sep)) return open(place);
     return failing(new Error(`it leads to ${real}, outside ${folder}`));
   } catch (error) {
     return failing(error as Error);

@@ -2,6 +2,7 @@
 import type { Socket } from "node:net";
 import { SMALL_BYTES } from "../../core/link/held-bytes.ts";
 import type { Dialer } from "../../core/sockets.ts";
+import { ATTEMPT_EVENT } from "../http/address-race.ts";
 import { dial, SYSTEM_NETWORK, targetKey, targetName, type UpstreamTarget } from "../http/dial.ts";
 import { LocalEnds } from "../http/local-ends.ts";
 import { dialConn } from "./net-conn.ts";
@@ -17,6 +18,9 @@ const BUFFERING = { writableHighWaterMark: SMALL_BYTES };
 
 export function createNetDialer(network = SYSTEM_NETWORK): NetDialer {
   const ends = new LocalEnds();
+  /** A listener may accept an attempt before it has won its race. */
+  const attempts = new LocalEnds();
+  const onAttempt = (socket: Socket) => attempts.add(socket);
   /** An instance has the same target object until its registration changes. */
   const keys = new WeakMap<UpstreamTarget, string>();
   return {
@@ -26,7 +30,7 @@ export function createNetDialer(network = SYSTEM_NETWORK): NetDialer {
       keys.set(target, key);
       return key;
     },
-    owns: (accepted) => ends.has(accepted),
+    owns: (accepted) => ends.has(accepted) || attempts.has(accepted),
     dial: (target, handler) =>
       dialConn((options) => {
         const socket = dial(
@@ -41,7 +45,7 @@ export function createNetDialer(network = SYSTEM_NETWORK): NetDialer {
           network,
         );
         ends.add(socket);
-        return socket;
+        return socket.on(ATTEMPT_EVENT, onAttempt);
       }, handler),
   };
 }
