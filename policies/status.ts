@@ -6,11 +6,13 @@
 import type { PolicyDocument } from "../core/policy.ts";
 import type { ServiceKey } from "../core/types.ts";
 import type { ServiceView } from "../core/view.ts";
+import { BACKEND_TLS_KIND } from "./documents/backend-tls.ts";
 import { type Condition, dated } from "./documents/condition.ts";
 import { EXTERNAL_HOST_KIND } from "./documents/external-hosts.ts";
 import { attachmentOf, GATEWAY_GROUP } from "./documents/kinds.ts";
 import { groupedBy, type PolicyIndex } from "./documents/policy-index.ts";
 import { slipsOf } from "./documents/slips.ts";
+import { backendTlsStatus } from "./egress/backend-tls-status.ts";
 import { externalHostStatus } from "./egress/status.ts";
 import { attach, isGatewayRef, parentOf } from "./gateways/attachment.ts";
 import { granted } from "./gateways/gateway-routing.ts";
@@ -102,6 +104,8 @@ function statusOfKind(
     return attachedStatus(document, attachment === "exclusive" ? documents : [], isKnown);
   }
   if (document.kind === EXTERNAL_HOST_KIND) return externalHostStatus(document, index);
+  if (document.kind === BACKEND_TLS_KIND)
+    return backendTlsStatus(document, documents, index, isKnown);
   if (!isRoute(document)) return undefined;
   const route = new Route(document);
   const parents = (route.spec.parentRefs ?? []).flatMap((parentRef) => {

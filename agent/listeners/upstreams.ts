@@ -19,6 +19,7 @@ import type { Maintenance } from "../registrations/maintenance.ts";
 import type { Registrations } from "../registrations/registrations.ts";
 import type { ServedRequests } from "../telemetry/served-requests.ts";
 import { externalTarget, outsideTarget } from "./outside.ts";
+import { http2Target, securedTarget } from "./secured-targets.ts";
 
 interface Instances {
   readonly registrations: Pick<Registrations, "served" | "target">;
@@ -66,7 +67,7 @@ export class Upstreams {
       limits: POOL_DEFAULTS,
       flushSoon: flushAtTurnEnd,
       gate,
-      targetOf: (instance, port, kind, client) => {
+      targetOf: (instance, port, kind, client, through) => {
         const { service, id } = instance;
         const { registrations, maintenance, routing } = this.#instances;
         const external = routing().externalHosts.get(service);
@@ -76,8 +77,17 @@ export class Upstreams {
           return new GrapevineError("draining", `${what} is in maintenance`);
         }
         const target = registrations.target(service, id, port);
-        return target ?? new GrapevineError("not_owner", `${what} was removed`);
+        if (target === undefined) return new GrapevineError("not_owner", `${what} was removed`);
+        // A tunnel to a server of requests carries the caller's own TLS.
+        if (kind === "tcp" && instance.protocol !== "tcp") return target;
+        const listening = "port" in target ? target.port : undefined;
+        return securedTarget(
+          target,
+          routing().instanceTls?.find(instance, port, listening, through),
+          kind,
+        );
       },
+      forHttp2: http2Target,
       outside: outsideTarget,
       speaksHttp2: ({ service }, port) => this.#instances.routing().speaksHttp2(service, port),
     });

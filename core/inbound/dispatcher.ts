@@ -22,7 +22,7 @@ import {
 } from "../stream/opening.ts";
 import type { OpeningExtension } from "../stream/opening-extension.ts";
 import type { Stream } from "../stream/stream.ts";
-import type { Millis, NodeId } from "../types.ts";
+import type { Millis, NodeId, ServiceKey } from "../types.ts";
 import type { LocalInstance } from "../view.ts";
 import { ARRIVED_CONNECTION, ARRIVED_REQUEST, readArrivedRequest } from "./arrived-head.ts";
 import type { Entrance } from "./gate.ts";
@@ -38,14 +38,18 @@ export interface DispatcherOptions<Instance extends LocalInstance, Target>
   readonly gate: Entrance<Instance>;
   /**
    * Returns where the instance serves a service port, or why it accepts no requests. `client`: the
-   * address of the client, where the instance is a server outside the mesh.
+   * address of the client, where the instance is a server outside the mesh. `through`: the last
+   * other service that led to the instance.
    */
   readonly targetOf: (
     instance: Instance,
     port: number,
     kind: "http" | "tcp",
     client: string | undefined,
+    through: ServiceKey | undefined,
   ) => Target | GrapevineError;
+  /** Returns the target to dial for HTTP/2, if that differs. */
+  readonly forHttp2?: (target: Target) => Target;
   /** Returns the target for a server outside the mesh. `remote`: the address of the client. */
   readonly outside: (host: string, port: number, remote: string) => Target;
   /** Whether the instance speaks HTTP/2 there although it is registered as "http". */
@@ -98,7 +102,7 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     }
     const hasDeadline = opening.deadlineLeftMs !== undefined;
     const { peerAddress } = stream.carrier;
-    const place = this.#find(stream.carrier.peer, isTunnel, opening);
+    const place = this.#find(stream.carrier.peer, isTunnel, opening, extension);
     const body =
       isTunnel || place instanceof GrapevineError
         ? start
@@ -197,6 +201,7 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     peer: NodeId,
     isTunnel: boolean,
     opening: Opening,
+    { addressed }: OpeningExtension,
   ): Place<Instance, Target> | GrapevineError {
     const { self, gate, targetOf, outside, speaksHttp2 } = this.#options;
     const { name, port } = opening;
@@ -214,7 +219,7 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     const wanted = wantedBy(opening);
     const instance = gate.find(peer, wanted, kind);
     if (instance instanceof GrapevineError) return instance;
-    const target = targetOf(instance, port, kind, client);
+    const target = targetOf(instance, port, kind, client, addressed.at(-1)?.service);
     if (target instanceof GrapevineError) return target;
     const { protocol } = instance;
     const isHttp2 = protocol === "h2c" || protocol === "grpc" || speaksHttp2(instance, port);
@@ -258,7 +263,7 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     const key = this.#options.dialer.keyOf(target);
     const known = this.#http2Pools.get(key);
     if (known !== undefined) return known;
-    const pool = new Http2Pool(target, this.#options);
+    const pool = new Http2Pool(this.#options.forHttp2?.(target) ?? target, this.#options);
     this.#http2Pools.set(key, pool);
     this.#watch();
     return pool;

@@ -3,10 +3,12 @@
  * that operators apply. Everything is immutable except the counters for traffic splits.
  */
 
+import type { GrapevineError } from "../errors.ts";
 import type { HeaderEdit } from "../http/header-edits.ts";
 import type { RawHeaders } from "../http/message.ts";
 import type { ServiceKey } from "../types.ts";
-import type { ExternalHosts } from "./external-hosts.ts";
+import type { LocalInstance } from "../view.ts";
+import type { ExternalHosts, ExternalTls } from "./external-hosts.ts";
 import type { PinnedInstance, Session } from "./sessions.ts";
 
 /** A snapshot of all routes in the mesh. */
@@ -24,6 +26,21 @@ export interface Routing {
    */
   speaksHttp2(service: ServiceKey, port: number): boolean;
   readonly externalHosts: ExternalHosts;
+  /** Absent if no instance speaks TLS. */
+  readonly instanceTls?: InstanceTls;
+}
+
+export interface InstanceTls {
+  /**
+   * The TLS for a service port of an instance; undefined for plain text, and an error if its policy
+   * is invalid. `listening`: the port of the process. `through`: the last service that led to it.
+   */
+  find(
+    instance: LocalInstance,
+    port: number,
+    listening: number | undefined,
+    through: ServiceKey | undefined,
+  ): ExternalTls | GrapevineError | undefined;
 }
 
 export interface RoutedRequest {

@@ -1,6 +1,6 @@
 /** The certificate authorities that policies refer to. */
 import type { PolicyDocument } from "../../core/policy.ts";
-import type { AuthorityRef } from "./external-hosts.ts";
+import type { AuthorityRef } from "./backend-tls.ts";
 import type { PolicyIndex } from "./policy-index.ts";
 import { groupOf } from "./references.ts";
 

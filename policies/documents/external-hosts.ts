@@ -1,6 +1,7 @@
 /** XBackend (Gateway API): a server outside the mesh, and the protocol to use with it. */
-import { LOCAL_REF, PORT, PRECISE_HOSTNAME } from "./references.ts";
-import { choice, isAbsent, list, object, type Rule } from "./schema.ts";
+import { type TlsValidation, tlsValidation } from "./backend-tls.ts";
+import { PORT, PRECISE_HOSTNAME } from "./references.ts";
+import { choice, isAbsent, object, type Rule, text } from "./schema.ts";
 
 /** The API group of Gateway API's experimental kinds. */
 export const EXPERIMENTAL_GROUP = "gateway.networking.x-k8s.io";
@@ -8,22 +9,13 @@ export const EXTERNAL_HOST_KIND = "XBackend";
 
 const PROTOCOLS = ["HTTP", "HTTP11", "HTTP2", "H2C", "GRPC", "TCP", "WSS", "MCP"] as const;
 
-export interface AuthorityRef {
-  readonly group: string;
-  readonly kind: string;
-  readonly name: string;
-}
-
 export interface ExternalHostSpec {
   readonly port: { readonly number?: number; readonly port?: number };
   readonly externalHostname: { readonly hostname: string };
   readonly protocol?: (typeof PROTOCOLS)[number];
   readonly tls?: {
     readonly mode: "None" | "ServerOnly";
-    readonly validation?: {
-      readonly hostname: string;
-      readonly caCertificateRefs?: readonly AuthorityRef[];
-    };
+    readonly validation?: TlsValidation;
   };
 }
 
@@ -35,17 +27,15 @@ const isOutside: Rule = ({ hostname }, blame) => {
   }
 };
 
-const VALIDATION = object(
-  {
-    hostname: PRECISE_HOSTNAME,
-    wellKnownCACertificates: choice("System"),
-    caCertificateRefs: list(LOCAL_REF, { max: 8 }),
-  },
-  ["hostname"],
-  ({ wellKnownCACertificates, caCertificateRefs }, blame) => {
-    if (isAbsent(wellKnownCACertificates) || isAbsent(caCertificateRefs)) return;
-    blame("cannot be combined with wellKnownCACertificates", "caCertificateRefs");
-  },
+const VALIDATION = tlsValidation(({ wellKnownCACertificates, caCertificateRefs }, blame) => {
+  if (isAbsent(wellKnownCACertificates) || isAbsent(caCertificateRefs)) return;
+  blame("cannot be combined with wellKnownCACertificates", "caCertificateRefs");
+});
+
+const PORT_NAME = text(
+  "a DNS label of a-z, 0-9 and -",
+  /^(?:[a-z0-9](?:[a-z0-9-]*[a-z0-9])?)?$/,
+  63,
 );
 
 const onePort: Rule = ({ number, port }, blame) => {
@@ -65,7 +55,7 @@ export const EXTERNAL_HOST = object(
   {
     // The published schema has EndpointSelector, too, which selects Pods.
     type: choice("ExternalHostname"),
-    port: object({ number: PORT, port: PORT }, [], onePort),
+    port: object({ number: PORT, port: PORT, name: PORT_NAME }, [], onePort),
     externalHostname: object({ hostname: PRECISE_HOSTNAME }, ["hostname"], isOutside),
     protocol: choice(...PROTOCOLS),
     tls: object({ mode: choice("None", "ServerOnly"), validation: VALIDATION }, ["mode"]),

@@ -3,6 +3,7 @@ import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ExternalHost, ExternalHosts, ExternalTls } from "../../core/router/external-hosts.ts";
 import type { RegisteredProtocol, ServiceKey } from "../../core/types.ts";
+import { alternativeNamesOf } from "../documents/backend-tls.ts";
 import { authorityIn, configMapOf } from "../documents/certificate-authority.ts";
 import { EXTERNAL_HOST_KIND, type ExternalHostSpec } from "../documents/external-hosts.ts";
 import { problemsOf } from "../documents/kinds.ts";
@@ -88,9 +89,11 @@ function tlsOf(
     tls.validation ?? {};
   const maps = caCertificateRefs?.map((ref) => configMapOf(ref, namespace, index));
   const isHttp2 = ["HTTP2", "H2C", "GRPC"].includes(protocol);
+  const subjectAltNames = alternativeNamesOf(tls.validation);
   return {
     id: [namespace, name, generation, ...(maps ?? []).map((map) => map?.generation)].join(" "),
     serverName,
+    ...(subjectAltNames.length === 0 ? {} : { subjectAltNames }),
     authorities: maps?.flatMap((map) => authorityIn(map) ?? []),
     protocols: protocol === "TCP" ? [] : [isHttp2 ? "h2" : "http/1.1"],
   };

@@ -48,7 +48,8 @@ export function reviewExternalHost(host: Field): readonly Finding[] {
     "would send plain text despite the validation; write ServerOnly, or remove validation";
   const nobody = "is empty, so that no server is trusted; name a ConfigMap, or remove it";
   const otherKind = 'is not read; name a ConfigMap with ca.crt, with group: "" and kind: ConfigMap';
-  return below(host, "spec.tls.validation").flatMap((validation) => [
+  const unnamed = noEffect(host, "spec.port.name", ": an XBackend has one port; remove it");
+  const findings = below(host, "spec.tls.validation").flatMap((validation) => [
     ...(isPlain ? [error(["spec", "tls", "mode"], plain)] : []),
     ...below(validation, "caCertificateRefs")
       .filter(({ value }) => Array.isArray(value) && value.length === 0)
@@ -57,4 +58,5 @@ export function reviewExternalHost(host: Field): readonly Finding[] {
       .filter(({ value }) => isRecord(value) && !isConfigMapRef(value))
       .map(({ path }) => warning(path, otherKind)),
   ]);
+  return [...unnamed, ...findings];
 }

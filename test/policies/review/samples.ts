@@ -20,6 +20,10 @@ const core = (kind: string, name: string) => ({ group: "", kind, namespace: "sho
 const EDGE = { group: GROUP, kind: "Gateway", namespace: "shop", name: "edge" };
 const BACKEND = { ...core("Service", "orders-v2"), port: 80 };
 const CLIENTS = { caCertificateRefs: [core("ConfigMap", "clients")] };
+const ALTERNATIVE_NAMES = [
+  { type: "Hostname", hostname: "b.org" },
+  { type: "URI", uri: "spiffe://b.org/web" },
+];
 const ALL = { namespaces: { from: "All" } };
 const OPEN = { allowedRoutes: ALL, tls: { certificateRefs: [core("Secret", "cert")] } };
 
@@ -251,13 +255,14 @@ export const SAMPLES: readonly PolicyObject[] = [
     from: [{ group: GROUP, kind: "HTTPRoute", namespace: "web" }],
     to: [{ group: "", kind: "Service", name: "orders-v2" }],
   }),
-  externalHost({ port: { port: 8443 }, protocol: "GRPC" }),
+  externalHost({ port: { port: 8443, name: "grpc" }, protocol: "GRPC" }),
   externalHost({ tls: { mode: "ServerOnly" } }),
   externalHost({
     tls: {
       mode: "ServerOnly",
       validation: {
         hostname: "a.org",
+        subjectAltNames: ALTERNATIVE_NAMES,
         caCertificateRefs: [{ group: "", kind: "ConfigMap", name: "clients" }],
       },
     },
