@@ -27,6 +27,9 @@ const PROTECTIONS: readonly Protection[] = [
   ofKind(2, "RateLimit", 'names a target with "group: core"', "spec.targetRefs.*.group", /^core$/),
   ofKind(2, "AccessPolicy", "denies a method in lower case", "spec.deny.*.methods.*", isLowerCase),
   ofKind(2, "AccessPolicy", 'denies a path that ends in "/"', "spec.deny.*.paths.*", /.\/$/),
+  ofKind(2, "BackendTLSPolicy"),
+  ofKind(2, "XBackend", "has subjectAltNames", "spec.tls.validation.subjectAltNames.*.type"),
+  ofKind(2, "XBackend", "names its port", "spec.port.name"),
 ];
 
 export const FORMAT_MAX = Math.max(...PROTECTIONS.map(({ format }) => format));

@@ -8,11 +8,12 @@
 import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ExternalHosts } from "../../core/router/external-hosts.ts";
-import type { RouteTable, Routing } from "../../core/router/routing.ts";
+import type { InstanceTls, RouteTable, Routing } from "../../core/router/routing.ts";
 import type { Random } from "../../core/seams.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { ServiceDeclaration } from "../../core/view.ts";
 import { problemsOf } from "../documents/kinds.ts";
+import { BackendTls } from "../egress/backend-tls.ts";
 import { DeclaredHosts } from "../egress/declared-hosts.ts";
 import { backendsOf, declareServices, isService } from "../services/declarations.ts";
 import { isRoute, ROUTE_KINDS, Route } from "./route.ts";
@@ -104,6 +105,7 @@ function http2Ports({ object }: PolicyDocument): readonly number[] {
 
 export class CompiledRouting implements Routing {
   readonly externalHosts: ExternalHosts;
+  readonly instanceTls: InstanceTls;
   readonly declarations: readonly ServiceDeclaration[];
   readonly #services = new Map<ServiceKey, ServiceRoutes>();
   /** By backend. */
@@ -115,6 +117,7 @@ export class CompiledRouting implements Routing {
 
   constructor(documents: readonly PolicyDocument[], random: Random, former?: CompiledRouting) {
     this.externalHosts = new DeclaredHosts(documents);
+    this.instanceTls = new BackendTls(documents);
     const attached = new Map<ServiceKey, Attachment[]>();
     for (const document of documents) {
       if (isService(document)) {

@@ -6,7 +6,7 @@ import { API_VERSIONS, keyOfObject } from "../../policies/documents/kinds.ts";
 import { FORMAT_MAX, storedFormatOf } from "../../policies/stored-format.ts";
 
 function stored(kind: string, name: string, spec: unknown): PolicyDocument {
-  const object = { apiVersion: API_VERSIONS[kind], kind, metadata: { name }, spec };
+  const object = { apiVersion: API_VERSIONS[kind] ?? "v1", kind, metadata: { name }, spec };
   const at = 1 as WallMillis;
   return { ...keyOfObject(object, "shop"), generation: 1, createdAt: at, acceptedAt: at, object };
 }
@@ -59,6 +59,8 @@ describe("the stored format", () => {
     ["through a selector", [selecting({ app: "orders" }), access(targets("v2"))]],
     ["through a selector", [selecting({ version: "v2" }), limit(targets("v2"))]],
     ["group: core", [limit({ targetRefs: [{ group: "core", name: "orders" }] })]],
+    ["of a new kind", [stored("BackendTLSPolicy", "p", {})]],
+    ["names its port", [stored("XBackend", "x", { port: { name: "https" } })]],
     ["in lower case", [access({ deny: [{ methods: ["delete"] }] })]],
     ['ends in "/"', [access({ deny: [{ paths: ["/admin/"] }] })]],
   ])("is 2, and says: %s", (reason, documents) => {
