@@ -56,15 +56,28 @@ export const REGISTRATION_FLAGS: readonly Flag[] = [
   {
     name: "check",
     kind: "one",
-    placeholder: "http:/PATH|tcp|grpc|ttl|exec:COMMAND",
+    placeholder: "http[s]:/PATH|tcp|grpc[s]|ttl|exec:COMMAND",
     summary: "health check",
-    complete: ["http:/", "tcp", "grpc", "ttl", "exec:"],
+    complete: ["http:/", "https:/", "tcp", "grpc", "grpcs", "ttl", "exec:"],
   },
   {
     name: "check-interval",
     kind: "one",
     placeholder: "DURATION",
     summary: "time between checks; for ttl: how long a report stays valid",
+  },
+  {
+    name: "check-timeout",
+    kind: "one",
+    placeholder: "DURATION",
+    summary: "time after which a check fails",
+    fallback: "2s",
+  },
+  {
+    name: "check-server-name",
+    kind: "one",
+    placeholder: "HOST",
+    summary: "host name that an https or grpcs check asks for",
   },
 ];
 
@@ -147,26 +160,50 @@ function readPort(text: string): { port: number; servicePort?: number } {
 }
 
 function readCheck(values: FlagReader): Check | undefined {
-  const interval = values.one("check-interval");
-  const intervalMs =
-    interval === undefined ? undefined : reading("check-interval", () => readDuration(interval));
+  const [intervalMs, timeoutMs] = ["check-interval", "check-timeout"].map((flag) => {
+    const given = values.one(flag);
+    return given === undefined ? undefined : reading(flag, () => readDuration(given));
+  });
   const text = values.one("check");
   if (text === undefined) {
-    if (interval !== undefined) throw usageError("--check-interval needs --check");
+    const stray = ["check-interval", "check-timeout", "check-server-name"].find((flag) =>
+      values.has(flag),
+    );
+    if (stray !== undefined) throw usageError(`--${stray} needs --check`);
     return undefined;
   }
+  const check = readCheckType(text, intervalMs);
+  const serverName = values.one("check-server-name");
+  if (serverName !== undefined && check["type"] !== "https" && check["type"] !== "grpcs") {
+    throw usageError("--check-server-name needs --check https:/PATH or --check grpcs");
+  }
+  if (timeoutMs !== undefined && check["type"] === "ttl") {
+    throw usageError(
+      "--check-timeout has no effect on ttl; --check-interval says how long a report is valid",
+    );
+  }
+  return {
+    ...check,
+    ...(timeoutMs === undefined ? {} : { timeoutMs }),
+    ...(serverName === undefined ? {} : { serverName }),
+  };
+}
+
+function readCheckType(text: string, intervalMs: number | undefined): Check {
   const colon = text.indexOf(":");
   const type = colon < 0 ? text : text.slice(0, colon);
   const rest = colon < 0 ? undefined : text.slice(colon + 1);
   const every = intervalMs === undefined ? {} : { intervalMs };
   switch (type) {
     case "http":
+    case "https":
       if (rest !== undefined && !rest.startsWith("/")) break;
       return { type, path: rest ?? "/", ...every };
     case "tcp":
       if (rest !== undefined) break;
       return { type, ...every };
     case "grpc":
+    case "grpcs":
       return { type, ...(rest ? { service: rest } : {}), ...every };
     case "ttl":
       if (rest !== undefined) break;
@@ -175,10 +212,10 @@ function readCheck(values: FlagReader): Check | undefined {
       if (!rest) break;
       return { type, command: rest, ...every };
   }
-  const meant = closest(type, ["http", "tcp", "grpc", "ttl", "exec"]);
+  const meant = closest(type, ["http", "tcp", "grpc", "ttl", "exec", "https", "grpcs"]);
   const advice = meant === undefined || meant === type ? "" : `; did you mean ${meant}?`;
   throw usageError(
-    `--check: expects http:/PATH, tcp, grpc, ttl or exec:COMMAND, not "${text}"${advice}`,
+    `--check: expects http[s]:/PATH, tcp, grpc[s], ttl or exec:COMMAND, not "${text}"${advice}`,
   );
 }
 

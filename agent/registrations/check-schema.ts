@@ -17,6 +17,7 @@ const UNHEALTHY_AFTER_DEFAULT = 2;
 const HEALTHY_AFTER_DEFAULT = 1;
 const THRESHOLD_MAX = 100;
 const SERVICE_LENGTH_MAX = 256;
+const SERVER_NAME_LENGTH_MAX = 253;
 const COMMAND_ARGUMENTS_MAX = 64;
 const COMMAND_LENGTH_MAX = 4_096;
 
@@ -25,12 +26,12 @@ const THRESHOLD = { type: "integer", minimum: 1, maximum: THRESHOLD_MAX } as con
 export const CHECK_PROPERTIES = {
   type: {
     type: "string",
-    enum: ["http", "tcp", "grpc", "ttl", "exec"],
+    enum: ["http", "tcp", "grpc", "ttl", "exec", "https", "grpcs"],
     description:
       "`http`: a GET is answered with 2xx or 3xx (over HTTP/2 for `h2c` and `grpc` services). " +
       "`tcp`: a connection is accepted. `grpc`: `grpc.health.v1.Health/Check` answers SERVING. " +
       "`ttl`: the application reports over the local API. `exec`: a command exits with 0 and leaves " +
-      "no children running.",
+      "no children running. `https` and `grpcs`: `http` and `grpc` over TLS, with any certificate.",
     examples: ["http"],
   },
   intervalMs: {
@@ -65,15 +66,23 @@ export const CHECK_PROPERTIES = {
     type: "string",
     pattern: "^/",
     default: "/",
-    description: "For `http`: path to request.",
+    description: "For `http` and `https`: path to request.",
     examples: ["/healthz"],
   },
   service: {
     type: "string",
     maxLength: SERVICE_LENGTH_MAX,
     default: "",
-    description: "For `grpc`: name of the service to ask about; empty for the server as a whole.",
+    description:
+      "For `grpc` and `grpcs`: name of the service to ask about; empty for the server as a whole.",
     examples: ["shop.Orders"],
+  },
+  serverName: {
+    type: "string",
+    maxLength: SERVER_NAME_LENGTH_MAX,
+    default: "",
+    description: "For `https` and `grpcs`: host name to send in the handshake and in the request.",
+    examples: ["orders.example.com"],
   },
   ttlMs: {
     type: "integer",
@@ -95,6 +104,8 @@ const TYPES: readonly CheckType[] = CHECK_PROPERTIES.type.enum;
 const COMMON = ["type", "intervalMs", "timeoutMs", "unhealthyAfter", "healthyAfter"];
 const EXTRA: Readonly<Record<CheckType, readonly string[]>> = {
   http: ["path"],
+  https: ["path", "serverName"],
+  grpcs: ["service", "serverName"],
   tcp: [],
   grpc: ["service"],
   ttl: ["ttlMs"],
@@ -129,13 +140,12 @@ export function readCheck(registration: Fields): CheckSpec | undefined {
       return { ...common, type };
     case "http":
       return { ...common, type, path: readPath(fields) };
+    case "https":
+      return { ...common, type, path: readPath(fields), serverName: readServerName(fields) };
     case "grpc":
-      return {
-        ...common,
-        type,
-        service:
-          fields.text("service", SERVICE_LENGTH_MAX, true) ?? CHECK_PROPERTIES.service.default,
-      };
+      return { ...common, type, service: readService(fields) };
+    case "grpcs":
+      return { ...common, type, service: readService(fields), serverName: readServerName(fields) };
     case "ttl":
       return {
         ...common,
@@ -147,6 +157,18 @@ export function readCheck(registration: Fields): CheckSpec | undefined {
     default:
       return type satisfies never;
   }
+}
+
+function readService(fields: Fields): string {
+  return fields.text("service", SERVICE_LENGTH_MAX, true) ?? CHECK_PROPERTIES.service.default;
+}
+
+function readServerName(fields: Fields): string {
+  const name = fields.text("serverName", SERVER_NAME_LENGTH_MAX, true) ?? "";
+  if (!/^[\w.-]*$/.test(name) || /^[\d.]+$/.test(name)) {
+    fields.problem("serverName", "must be a host name without a port, and not an address");
+  }
+  return name;
 }
 
 function readPath(fields: Fields): string {

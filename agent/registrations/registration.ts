@@ -25,6 +25,9 @@ export type CheckSpec = {
   readonly healthyAfter: number;
 } & (
   | { readonly type: "http"; readonly path: string }
+  /** Like "http" and "grpc", over TLS. `serverName` is sent as SNI. */
+  | { readonly type: "https"; readonly path: string; readonly serverName: string }
+  | { readonly type: "grpcs"; readonly service: string; readonly serverName: string }
   | { readonly type: "tcp" }
   /** `service` is sent in grpc.health.v1.Health/Check; "" means the whole server. */
   | { readonly type: "grpc"; readonly service: string }

@@ -90,7 +90,7 @@ describe("register", () => {
       err: "",
     });
     const flags =
-      "--port 1:5432 --port 2 --instance one --protocol tcp --version v2 --weight 0 --tag a=b --check exec:echo --check-interval 2s";
+      "--port 1:5432 --port 2 --instance one --protocol tcp --version v2 --weight 0 --tag a=b --check exec:echo --check-interval 2s --check-timeout 9s";
     await agent.run(["register", "shop/db", ...flags.split(" ")]);
     expect(agent.received.map(({ body }) => body)).toEqual([
       { ports: [{ port: 8080 }] },
@@ -100,7 +100,7 @@ describe("register", () => {
         version: "v2",
         weight: 0,
         tags: { a: "b" },
-        check: { type: "exec", command: "echo", intervalMs: 2_000 },
+        check: { type: "exec", command: "echo", intervalMs: 2_000, timeoutMs: 9_000 },
       },
     ]);
   });
@@ -108,6 +108,8 @@ describe("register", () => {
   it.each([
     ["http:/healthz", { type: "http", path: "/healthz" }],
     ["http", { type: "http", path: "/" }],
+    ["https:/up", { type: "https", path: "/up" }],
+    ["grpcs", { type: "grpcs" }],
     ["tcp", { type: "tcp" }],
     ["grpc", { type: "grpc" }],
     ["grpc:my.Service", { type: "grpc", service: "my.Service" }],
@@ -133,6 +135,9 @@ describe("register", () => {
     ["web --port 1 --tag x", "--tag: expects KEY=VALUE"],
     ["web --port 1 --check htp:/x", "did you mean http?"],
     ["web --port 1 --check exec:", "--check: expects"],
+    ["web --port 1 --check-timeout 1s", "--check-timeout needs --check"],
+    ["web --port 1 --check ttl --check-timeout 1s", "--check-timeout has no effect on ttl"],
+    ["web --port 1 --check tcp --check-server-name a", "--check-server-name needs --check https"],
     ["web --port 1 --check-interval 1s", "--check-interval needs --check"],
     ["web --port 1 --check tcp --check-interval 1", "--check-interval: expects a duration"],
   ])("rejects %j without a request to the agent", async (text, message) => {

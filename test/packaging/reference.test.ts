@@ -52,9 +52,17 @@ describe("docs/configuration.md", () => {
     expect(read({ unix: unix.examples[0], name: name.examples[0] })).toMatchObject({ ok: true });
     expect(servicePort.examples).toEqual([80]);
 
-    const { path, service, ttlMs, command, type, ...times } = CHECK_PROPERTIES;
+    const { path, service, ttlMs, command, serverName, type, ...times } = CHECK_PROPERTIES;
     const every = Object.entries(times).map(([key, { examples }]) => [key, examples[0]]);
-    const own = { http: { path }, tcp: {}, grpc: { service }, ttl: { ttlMs }, exec: { command } };
+    const own = {
+      http: { path },
+      tcp: {},
+      grpc: { service },
+      ttl: { ttlMs },
+      exec: { command },
+      https: { path, serverName },
+      grpcs: { service, serverName },
+    };
     for (const word of type.enum) {
       const fields = Object.entries<{ examples: readonly unknown[] }>(own[word]);
       const extra = fields.map(([key, { examples }]) => [key, examples[0]]);

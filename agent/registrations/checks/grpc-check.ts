@@ -5,7 +5,7 @@
  * gRPC's prefix of a flag byte and a 32-bit length.
  */
 
-import type { LocalTarget } from "../registration.ts";
+import type { UpstreamTarget } from "../../../transport/http/dial.ts";
 import { requestHttp2 } from "./http2-request.ts";
 import type { CheckResult } from "./run-check.ts";
 import { failed } from "./run-check.ts";
@@ -26,7 +26,7 @@ const UNIMPLEMENTED = "12";
 
 export async function checkGrpc(
   service: string,
-  target: LocalTarget,
+  target: UpstreamTarget,
   signal: AbortSignal,
 ): Promise<CheckResult> {
   try {

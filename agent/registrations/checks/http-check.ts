@@ -2,9 +2,8 @@
  * The HTTP check: a GET that must return 2xx or 3xx, over HTTP/1.1, or HTTP/2 for h2c and grpc.
  */
 import { request, STATUS_CODES } from "node:http";
-import { dial } from "../../../transport/http/dial.ts";
-import type { LocalTarget } from "../registration.ts";
-import { describeTarget } from "../registration.ts";
+import { dial, type UpstreamTarget } from "../../../transport/http/dial.ts";
+import { authorityOf, checkedTarget } from "./check-target.ts";
 import { requestHttp2 } from "./http2-request.ts";
 import type { CheckResult, CheckTask } from "./run-check.ts";
 import { failed } from "./run-check.ts";
@@ -16,12 +15,12 @@ export async function checkHttp(
   task: CheckTask,
   signal: AbortSignal,
 ): Promise<CheckResult> {
-  const { target, protocol } = task;
+  const isHttp2 = task.protocol === "h2c" || task.protocol === "grpc";
+  const target = checkedTarget(task.spec, task.target, isHttp2);
   try {
-    const status =
-      protocol === "h2c" || protocol === "grpc"
-        ? await statusOverHttp2(path, target, signal)
-        : await statusOverHttp1(path, target, signal);
+    const status = isHttp2
+      ? await statusOverHttp2(path, target, signal)
+      : await statusOverHttp1(path, target, signal);
     const name = STATUS_CODES[status];
     const message = name === undefined ? `HTTP ${status}` : `HTTP ${status} ${name}`;
     return { ok: status >= 200 && status < 400, message };
@@ -30,8 +29,12 @@ export async function checkHttp(
   }
 }
 
-function statusOverHttp1(path: string, target: LocalTarget, signal: AbortSignal): Promise<number> {
-  const host = "unix" in target ? "localhost" : describeTarget(target);
+function statusOverHttp1(
+  path: string,
+  target: UpstreamTarget,
+  signal: AbortSignal,
+): Promise<number> {
+  const host = authorityOf(target);
   return new Promise((resolve, reject) => {
     const outgoing = request({
       createConnection: () => dial(target),
@@ -56,7 +59,7 @@ function statusOverHttp1(path: string, target: LocalTarget, signal: AbortSignal)
 
 async function statusOverHttp2(
   path: string,
-  target: LocalTarget,
+  target: UpstreamTarget,
   signal: AbortSignal,
 ): Promise<number> {
   const headers = { ":method": "GET", ":path": path, "user-agent": USER_AGENT };

@@ -1,10 +1,9 @@
-/** Sends a single HTTP/2 request without TLS on a new connection, for health checks. */
+/** Sends a single HTTP/2 request on a new connection, for health checks. */
 
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import { connect } from "node:http2";
-import { dial } from "../../../transport/http/dial.ts";
-import type { LocalTarget } from "../registration.ts";
-import { describeTarget } from "../registration.ts";
+import { dial, type UpstreamTarget } from "../../../transport/http/dial.ts";
+import { authorityOf } from "./check-target.ts";
 
 /** Health responses are a few bytes. */
 const ANSWER_BYTES_MAX = 64 * 1024;
@@ -22,15 +21,16 @@ interface Http2Answer {
  * with the connection's error or the signal's reason.
  */
 export function requestHttp2(
-  target: LocalTarget,
+  target: UpstreamTarget,
   headers: OutgoingHttpHeaders,
   body: Uint8Array | undefined,
   signal: AbortSignal,
 ): Promise<Http2Answer> {
-  const authority = "unix" in target ? "localhost" : describeTarget(target);
+  const authority = authorityOf(target);
+  const scheme = target.tls === undefined ? "http" : "https";
   return new Promise((resolve, reject) => {
     const socket = dial(target);
-    const session = connect(`http://${authority}`, { createConnection: () => socket });
+    const session = connect(`${scheme}://${authority}`, { createConnection: () => socket });
     const finish = (settle: () => void) => {
       signal.removeEventListener("abort", onAbort);
       session.destroy();
@@ -45,7 +45,10 @@ export function requestHttp2(
     session.on("error", fail);
     session.on("close", () => fail(new Error("connection closed before the response")));
     if (signal.aborted) return onAbort();
-    const stream = session.request(headers, { endStream: body === undefined });
+    const stream = session.request(
+      { ":authority": authority, ...headers },
+      { endStream: body === undefined },
+    );
     let answer: Http2Answer = { status: 0, headers: {}, trailers: {}, body: Buffer.alloc(0) };
     const chunks: Buffer[] = [];
     let length = 0;

@@ -8,6 +8,7 @@ import type { ServiceProtocol } from "../../../core/types.ts";
 import { dial } from "../../../transport/http/dial.ts";
 import type { CheckSpec, LocalTarget } from "../registration.ts";
 import { describeTarget } from "../registration.ts";
+import { checkedTarget } from "./check-target.ts";
 import { checkExec } from "./exec-check.ts";
 import { checkGrpc } from "./grpc-check.ts";
 import { checkHttp } from "./http-check.ts";
@@ -33,9 +34,11 @@ export const runCheck: RunCheck = async (task, signal) => {
   const { spec, target } = task;
   switch (spec.type) {
     case "http":
+    case "https":
       return await checkHttp(spec.path, task, signal);
     case "grpc":
-      return await checkGrpc(spec.service, target, signal);
+    case "grpcs":
+      return await checkGrpc(spec.service, checkedTarget(spec, target, true), signal);
     case "tcp":
       return await checkTcp(target, signal);
     case "exec":
@@ -82,6 +85,9 @@ function reasonOf(error: unknown): string {
       return "connection reset";
     case "ENOTFOUND":
       return "the name does not resolve";
+    case "EPROTO":
+    case "ERR_SSL_WRONG_VERSION_NUMBER":
+      return "the TLS handshake failed; if the instance speaks no TLS, use an http or grpc check";
     default:
       return first instanceof Error ? first.message : String(first);
   }

@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import type { ServerHttp2Stream } from "node:http2";
-import { createServer as createServer2 } from "node:http2";
+import { createSecureServer, createServer as createServer2 } from "node:http2";
 import { type AddressInfo, createServer as createTcpServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,6 +12,7 @@ import { runCheck } from "../../../../agent/registrations/checks/run-check.ts";
 import type { LocalTarget } from "../../../../agent/registrations/registration.ts";
 import { readRegistration } from "../../../../agent/registrations/schema.ts";
 import type { ServiceProtocol } from "../../../../core/types.ts";
+import { EXAMPLE_CERT, EXAMPLE_KEY } from "../../../integration/example-certificate.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "gv-check-"));
 
@@ -277,3 +278,30 @@ function isRunning(pid: number): boolean {
     return false;
   }
 }
+
+describe("checks over TLS", () => {
+  it.each([undefined, join(folder, "tls.sock")])(
+    "accept any certificate, and name the host (%s)",
+    async (path) => {
+      const seen: string[] = [];
+      const options = { cert: EXAMPLE_CERT, key: EXAMPLE_KEY, allowHTTP1: true };
+      const server = createSecureServer(options, ({ httpVersion, headers, url }, response) => {
+        seen.push(`${httpVersion} ${headers.host ?? headers[":authority"]} ${url}`);
+        if (url !== "/up") response.addTrailers({ "grpc-status": "0" });
+        response.end(Buffer.from([0, 0, 0, 0, 2, 8, 1]));
+      });
+      server.on("secureConnection", (socket) => seen.push(`SNI ${socket.servername}`));
+      const target = await listen(server, path);
+      const https = { type: "https", path: "/up", serverName: "a.test" };
+      expect((await run(https, target)).message).toBe("HTTP 200 OK");
+      expect((await run(https, target, "h2c")).message).toBe("HTTP 200 OK");
+      expect(seen).toEqual(["SNI a.test", "1.1 a.test /up", "SNI a.test", "2.0 a.test /up"]);
+      expect(await run({ type: "grpcs" }, target)).toEqual({ ok: true, message: "SERVING" });
+    },
+  );
+
+  it("say so if the instance speaks no TLS", async () => {
+    const { message } = await run({ type: "https" }, await listen(createServer()));
+    expect(message).toContain("use an http or grpc check");
+  });
+});
