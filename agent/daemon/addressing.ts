@@ -2,7 +2,6 @@
  * Connects the node's rules for addresses to this host: its interfaces, its resolver and its two
  * listeners for peers.
  */
-import { lookup } from "node:dns/promises";
 import { isIP, isIPv4 } from "node:net";
 import type { Logger } from "pino";
 import type { CloseReason } from "../../core/seams.ts";
@@ -24,6 +23,7 @@ import {
 } from "../../transport/addresses.ts";
 import { SystemClock } from "../../transport/clock.ts";
 import type { RunningControlTransport } from "../../transport/control/contract.ts";
+import { lookupHost } from "../../transport/dns/host-lookup.ts";
 import { systemRandom } from "../../transport/entropy.ts";
 import type { AgentConfig } from "../config/config.ts";
 
@@ -208,7 +208,7 @@ function isName(address: string): boolean {
 export async function addressesOf(address: string): Promise<Resolved> {
   const { host = "", port = 0 } = parseHostPort(address) ?? {};
   try {
-    const found = await lookup(host, { all: true });
+    const found = await lookupHost(host);
     return found.map((each) => formatHostPort(each.address, port));
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;

@@ -4,7 +4,7 @@
  * limited in number and time, and all they can achieve is to be closed.
  */
 import { randomBytes } from "node:crypto";
-import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
+import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import type { PeerId, PrivateKey } from "@libp2p/interface";
 import { peerIdFromString } from "@libp2p/peer-id";
 import { internalize } from "../../core/collections/internalize.ts";
@@ -19,6 +19,7 @@ import { ChaChaState, type CipherStates } from "../crypto/cipher-state.ts";
 import { noiseCrypto } from "../crypto/noise-crypto.ts";
 import { loadSodium } from "../crypto/sodium.ts";
 import { HostAddresses } from "../host-addresses.ts";
+import { dial } from "../http/dial.ts";
 import { DIAL_BACK_REFUSAL } from "../identity/dial-back.ts";
 import type { PeerCheck, PeerVerdict } from "../identity/peer-check.ts";
 import { epollInUse } from "../loop/epoll.ts";
@@ -215,7 +216,7 @@ class TcpLinkTransport implements RunningLinkTransport {
       setImmediate(fail, { kind: "unreachable", detail });
       return;
     }
-    const socket = connect({ ...target, noDelay: true });
+    const socket = dial({ ...target, isForRemote: false }, { noDelay: true });
     this.#own(socket);
     let failure: CloseReason | undefined;
     const onError = (error: NodeJS.ErrnoException) => {
