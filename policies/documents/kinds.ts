@@ -5,6 +5,7 @@
 import type { PolicyDocument, PolicyKey, PolicyObject } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { ACCESS_POLICY } from "./access-policies.ts";
+import { BACKEND_TLS_KIND, BACKEND_TLS_POLICY } from "./backend-tls.ts";
 import { NAMESPACE_SPEC, SERVICE } from "./core-kinds.ts";
 import { EXPERIMENTAL_GROUP, EXTERNAL_HOST, EXTERNAL_HOST_KIND } from "./external-hosts.ts";
 import { GATEWAY, GATEWAY_CLASS, LISTENER_SET, REFERENCE_GRANT } from "./gateways.ts";
@@ -58,6 +59,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
   Gateway: gatewayApi("v1 v1beta1", GATEWAY),
   ListenerSet: gatewayApi("v1", LISTENER_SET),
   GatewayClass: gatewayApi("v1 v1beta1", GATEWAY_CLASS, false),
+  [BACKEND_TLS_KIND]: gatewayApi("v1 v1alpha3", BACKEND_TLS_POLICY),
   [EXTERNAL_HOST_KIND]: { ...gatewayApi("v1alpha1", EXTERNAL_HOST), group: EXPERIMENTAL_GROUP },
   ServicePolicy: own(SERVICE_POLICY, "exclusive"),
   AccessPolicy: own(ACCESS_POLICY, "cumulative"),
@@ -71,8 +73,6 @@ const KINDS: Readonly<Record<string, Kind>> = {
 
 /** Kinds of Gateway API that are not supported, and why, or what to use instead. */
 const UNSUPPORTED: Readonly<Record<string, string>> = {
-  BackendTLSPolicy:
-    "agents encrypt traffic between hosts; for TLS to servers outside the mesh, use an XBackend",
   UDPRoute: "the mesh carries no UDP traffic",
   XBackendTrafficPolicy: "use a ServicePolicy",
   XMesh: "the mesh needs no such object",
@@ -134,11 +134,15 @@ export function problemsOf(input: unknown): readonly Problem[] {
 
 /**
  * False if a newer version has written something that this one cannot enforce. An AccessPolicy
- * always can be: conditions that are not understood only make it stricter.
+ * always can be: conditions that are not understood only make it stricter. So can a
+ * BackendTLSPolicy, which then refuses the traffic.
  */
 export function isEnforceable(object: PolicyObject): boolean {
   const { kind } = object;
-  return kind === "AccessPolicy" || kind === "Secret" || problemsOf(object).length === 0;
+  return (
+    ["AccessPolicy", BACKEND_TLS_KIND, "Secret"].includes(kind as string) ||
+    problemsOf(object).length === 0
+  );
 }
 
 /** Returns undefined if there is no such kind. */

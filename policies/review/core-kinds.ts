@@ -30,7 +30,7 @@ const UNREAD_IN_SERVICE: readonly (readonly [string, string, ...unknown[]])[] = 
   ["ports.*.protocol", ": the mesh carries only TCP; remove this port", "TCP"],
   [
     "ports.*.appProtocol",
-    " unless it is kubernetes.io/h2c; register the instances with their protocol",
+    " unless it is kubernetes.io/h2c; register the instances with their protocol, and for TLS use a BackendTLSPolicy",
     ...["kubernetes.io/h2c", "kubernetes.io/ws", "http", "HTTP", "tcp", "TCP"],
   ],
 ];

@@ -11,6 +11,7 @@ import { reviewGateway, reviewGatewayClass, reviewGrant, reviewListeners } from 
 import { reviewRequestRoute, reviewStreamRoute } from "./routes.ts";
 import { strictProblemsOf } from "./strict-schemas.ts";
 import {
+  reviewBackendTls,
   reviewExternalHost,
   reviewFault,
   reviewRateLimit,
@@ -30,6 +31,7 @@ const REVIEWS: ReadonlyMap<unknown, Review> = new Map([
   ["Gateway", reviewGateway],
   ["ListenerSet", reviewListeners],
   ["GatewayClass", reviewGatewayClass],
+  ["BackendTLSPolicy", reviewBackendTls],
   ["XBackend", reviewExternalHost],
   ["ServicePolicy", reviewServicePolicy],
   ["AccessPolicy", reviewAccess],

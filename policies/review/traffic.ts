@@ -42,6 +42,10 @@ export function reviewServicePolicy(policy: Field): readonly Finding[] {
   });
 }
 
+export function reviewBackendTls(policy: Field): readonly Finding[] {
+  return noEffect(policy, "spec.options", ": the mesh defines no options; remove it");
+}
+
 export function reviewExternalHost(host: Field): readonly Finding[] {
   const isPlain = valueAt(host.value, "spec.tls.mode") === "None";
   const plain =

@@ -38,7 +38,7 @@ var policyKinds = map[string]string{
 	"httproutes": "HTTPRoute", "grpcroutes": "GRPCRoute", "tcproutes": "TCPRoute",
 	"tlsroutes": "TLSRoute", "listenersets": "ListenerSet", "referencegrants": "ReferenceGrant", "gateways": "Gateway",
 	"gatewayclasses": "GatewayClass", "services": "Service", "namespaces": "Namespace",
-	"configmaps": "ConfigMap", "secrets": "Secret",
+	"configmaps": "ConfigMap", "secrets": "Secret", "backendtlspolicies": "BackendTLSPolicy",
 }
 
 // failure is an error as Kubernetes reports it.

@@ -41,9 +41,7 @@ const gatewayClass = "grapevine"
 // unsupported says why a feature is left out, for the report.
 var unsupported = map[features.FeatureName]string{
 	features.SupportUDPRoute:                        "links carry no datagrams",
-	features.SupportGatewayBackendClientCertificate: "BackendTLSPolicy is not supported",
-	features.SupportBackendTLSPolicy:                "BackendTLSPolicy is not supported",
-	features.SupportBackendTLSPolicySANValidation:   "BackendTLSPolicy is not supported",
+	features.SupportGatewayBackendClientCertificate: "the instance's agent connects to it, and cannot read the Gateway's key",
 	features.SupportGatewayInfrastructure:           "nothing is created for a Gateway that could have labels",
 }
 

@@ -402,6 +402,10 @@ func addInstances(wanted map[registration][]string, key string, service *corev1.
 			continue
 		}
 		protocol := pod.protocols[target]
+		// These Services are for requests, which a BackendTLSPolicy encrypts; the others pass TLS through.
+		if protocol == "tcp" && (strings.HasPrefix(service.Name, "backendtlspolicy") || port.Name == "btls") {
+			protocol = "http"
+		}
 		instance := registration{pod.agent, key, pod.Name + "-" + protocol}
 		if wanted[instance] == nil {
 			wanted[instance] = []string{"--protocol", protocol}

@@ -136,7 +136,7 @@ describe("an object", () => {
     expect(faults({ ...object, kind: "UDPRoute" })).toEqual([
       "kind: UDPRoute is not supported: the mesh carries no UDP traffic",
     ]);
-    expect(faults({ ...object, kind: "BackendTLSPolicy" }).join()).toContain("use an XBackend");
+    expect(faults({ ...object, kind: "UDPRoute" }).join()).toContain("no UDP traffic");
   });
 
   it("is stored without what a cluster has added", () => {

@@ -23,10 +23,7 @@ function policy(name: string, target: object = {}, validation: object = {}): Pol
     targetRefs: [{ ...ref("orders", "Service"), ...target }],
     validation: { hostname: name, caCertificateRefs: [ref("ca")], ...validation },
   };
-  return {
-    ...withSpec("BackendTLSPolicy", spec, name),
-    apiVersion: "gateway.networking.k8s.io/v1",
-  };
+  return withSpec("BackendTLSPolicy", spec, name);
 }
 
 /** For the service ports 80 and 443 of shop/orders: the server's name, or the refusal. */

@@ -74,6 +74,12 @@ function traffic(documents: Documents): unknown {
     routes.declarations,
     routes.speaksHttp2(ORDERS, 80),
     routes.externalHosts.all,
+    routes.instanceTls.find(
+      { service: ORDERS, id: "a", protocol: "http", ports: [80] },
+      80,
+      80,
+      undefined,
+    ),
     gatewayPorts(documents, new SeededRandom(1)).map(({ requests, streams, ...port }) => [
       port,
       decisions(requests),

@@ -38,6 +38,7 @@ const HARMLESS: Readonly<Record<string, readonly string[]>> = {
   Namespace: ["spec.finalizers"],
   // The only value that is accepted is the default.
   XBackend: ["spec.type", "spec.tls.validation.wellKnownCACertificates"],
+  BackendTLSPolicy: [...TARGET_KIND, "spec.validation.wellKnownCACertificates"],
   ServicePolicy: TARGET_KIND,
   AccessPolicy: TARGET_KIND,
   RateLimit: TARGET_KIND,

@@ -267,6 +267,19 @@ export const SAMPLES: readonly PolicyObject[] = [
       },
     },
   }),
+  withSpec("BackendTLSPolicy", {
+    targetRefs: [{ group: "", kind: "Service", name: "orders" }],
+    validation: {
+      hostname: "a.org",
+      subjectAltNames: ALTERNATIVE_NAMES,
+      caCertificateRefs: [{ group: "", kind: "ConfigMap", name: "clients" }],
+    },
+    options: { "example.org/ciphers": "strong" },
+  }),
+  withSpec("BackendTLSPolicy", {
+    targetRefs: [{ name: "orders", sectionName: "https" }],
+    validation: { hostname: "a.org", wellKnownCACertificates: "System" },
+  }),
   ...policies(
     "AccessPolicy",
     { allow: [ACCESS_RULE] },
