@@ -3,7 +3,7 @@ import net from "node:net";
 import { type Network, SYSTEM_NETWORK } from "../../../transport/http/dial.ts";
 
 export class LoopbackNetwork implements Network {
-  readonly names = new Map<string, readonly string[]>([["localhost", ["127.0.0.1"]]]);
+  readonly names = new Map<string, readonly string[]>([["localhost", ["127.0.0.1", "::1"]]]);
   /** The addresses that the dialer asked for, including those that were not connected. */
   readonly dialled: string[] = [];
 
@@ -29,7 +29,8 @@ export class LoopbackNetwork implements Network {
 
   #admits(address: string): boolean {
     this.dialled.push(address);
-    return address === "::1" || address.startsWith("127.");
+    // The kernel leads 0.0.0.0 to loopback.
+    return ["::1", "0.0.0.0"].includes(address) || address.startsWith("127.");
   }
 }
 
