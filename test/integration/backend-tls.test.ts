@@ -85,4 +85,8 @@ it("gets nothing over its open connections once the policy fails", async () => {
   expect(await ask("web")).toContain("ERR_TLS_CERT_ALTNAME_INVALID");
   await policy("delete", AUTHORITY);
   expect(await ask("h2")).toContain("is invalid: ConfigMap shop/ca does not exist");
+  await policy("apply", { ...AUTHORITY, data: { "ca.crt": "" } }, secured("a.example.org"));
+  expect(await ask("h2")).toContain("has no certificate in ca.crt");
+  await policy("apply", AUTHORITY);
+  expect(await ask("h2")).toBe("2.0 a.example.org");
 });

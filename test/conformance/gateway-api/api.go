@@ -191,7 +191,14 @@ func (a *API) realize(to target, object map[string]any) error {
 		if to.resource == "gateways" {
 			a.address(to.objectKey, applied)
 		}
-		if err := a.mesh.Change("apply", applied); err != nil {
+		err := a.mesh.Change("apply", applied)
+		// Kubernetes lets anything replace a working authority; an agent wants it deleted first.
+		if err != nil && kind == "ConfigMap" && strings.Contains(err.Error(), "the version in force stays") {
+			if err = a.mesh.Change("delete", applied); err == nil {
+				err = a.mesh.Change("apply", applied)
+			}
+		}
+		if err != nil {
 			return err
 		}
 	}
