@@ -3,7 +3,10 @@ import net from "node:net";
 import { type Network, SYSTEM_NETWORK } from "../../../transport/http/dial.ts";
 
 export class LoopbackNetwork implements Network {
-  readonly names = new Map<string, readonly string[]>([["localhost", ["127.0.0.1", "::1"]]]);
+  readonly names = new Map<string, readonly string[]>([
+    ["localhost", ["127.0.0.1", "::1"]],
+    ["self.test", ["127.0.0.1", "::1"]],
+  ]);
   /** The addresses that the dialer asked for, including those that were not connected. */
   readonly dialled: string[] = [];
 

@@ -23,6 +23,8 @@ describe("a request that returns to the agent that sent it", () => {
   it.each([
     ["127.0.0.2", "0.0.0.0"],
     ["0.0.0.0", "127.0.0.1"],
+    // Its two addresses race.
+    ["self.test", "127.0.0.1"],
   ])(
     "gets 508 once, if an external name resolves to %s and the proxy listens at %s",
     async (address, host) => {
