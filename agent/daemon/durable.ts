@@ -45,18 +45,41 @@ export function policyFormats(tell: (message: string) => void): PolicyFormats {
   return { max: FORMAT_MAX, of };
 }
 
+/** The guard of a Unix socket is stored beside its registration: older releases refuse unknown fields. */
 export function registrationStore(state: AgentState): RegistrationStore {
+  const guards = new Map(Object.entries(state.socketGuards()));
+  const keepGuard = async (key: string, within: string | undefined) => {
+    if (guards.get(key) === within) return;
+    const former = guards.get(key);
+    const set = (value: string | undefined) =>
+      value === undefined ? guards.delete(key) : guards.set(key, value);
+    set(within);
+    await state.putSocketGuards(Object.fromEntries(guards)).catch((error: unknown) => {
+      set(former);
+      throw error;
+    });
+  };
   return {
-    put: (key, value) => state.putRegistration(registrationKey(key), value),
+    put: async (key, value) => {
+      const { within, ...document } = value as { readonly within?: string };
+      // In this order, a crash in between never leaves a socket without its guard.
+      if (within !== undefined) await keepGuard(key, within);
+      await state.putRegistration(registrationKey(key), document);
+      await keepGuard(key, within);
+    },
     delete: async (key) => {
       await state.deleteRegistration(registrationKey(key));
+      await keepGuard(key, undefined);
     },
     all: () =>
-      state
-        .registrations()
-        .map(
-          ({ namespace, name, id, document }) => [`${namespace}/${name}/${id}`, document] as const,
-        ),
+      state.registrations().map(({ namespace, name, id, document }) => {
+        const key = `${namespace}/${name}/${id}`;
+        const within = guards.get(key);
+        return [
+          key,
+          within === undefined ? document : { ...(document as object), within },
+        ] as const;
+      }),
   };
 }
 

@@ -64,6 +64,9 @@ export interface AgentState {
   /** Passwords of workloads by their names: the last value of putWorkloads. */
   workloads(): Readonly<Record<string, string>>;
   putWorkloads(passwords: Readonly<Record<string, string>>): Promise<void>;
+  /** The directories that registered Unix sockets must stay in, by registration. */
+  socketGuards(): Readonly<Record<string, string>>;
+  putSocketGuards(directories: Readonly<Record<string, string>>): Promise<void>;
   /** Signed lists of revoked certificates, as given to putRevocations. */
   revocations(): readonly Uint8Array[];
   putRevocations(lists: readonly Uint8Array[]): Promise<void>;

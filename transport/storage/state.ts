@@ -207,6 +207,14 @@ class SqliteState implements AgentState {
     return this.#putFact("workloads", JSON.stringify(passwords));
   }
 
+  socketGuards(): Readonly<Record<string, string>> {
+    return (parsed(this.#fact("socket guards")) ?? {}) as Readonly<Record<string, string>>;
+  }
+
+  putSocketGuards(directories: Readonly<Record<string, string>>): Promise<void> {
+    return this.#putFact("socket guards", JSON.stringify(directories));
+  }
+
   revocations(): readonly Uint8Array[] {
     const lists = (parsed(this.#fact("revocations")) ?? []) as readonly string[];
     return lists.map((list) => new Uint8Array(Buffer.from(list, "base64")));
