@@ -109,3 +109,6 @@ export const FIRST_SYNC_MS_MAX = 2_000;
  * probes of an outage, so that most requests to a silent service still fail at once.
  */
 export const PROBE_WAIT_MS_MAX = 250;
+
+/** How far the decision records of several threads may be out of order. */
+export const RECORDS_LATE_MS_MAX = 250;

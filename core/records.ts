@@ -4,15 +4,9 @@
  * displaced by a burst of ordinary ones. Lookups are rare, so they scan.
  */
 import { assert } from "./assert.ts";
-import { RECORDS_NEWEST_MAX, RECORDS_NOTABLE_MAX } from "./limits.ts";
+import { RECORDS_LATE_MS_MAX, RECORDS_NEWEST_MAX, RECORDS_NOTABLE_MAX } from "./limits.ts";
 import type { DecisionRecord } from "./record.ts";
 import { RecordRows } from "./record-rows.ts";
-
-/**
- * Data threads send their records in batches, so records may be out of order by this much. A larger difference means
- * that the wall clock was adjusted.
- */
-const LATE_MS_MAX = 250;
 
 /** A record, with facts about the request that only become known later. */
 export interface Recorded {
@@ -27,9 +21,18 @@ export class Records {
   readonly #newest: Ring;
   readonly #notable: Ring;
 
-  constructor(newestMax: number = RECORDS_NEWEST_MAX, notableMax: number = RECORDS_NOTABLE_MAX) {
-    this.#newest = new Ring(newestMax);
-    this.#notable = new Ring(notableMax);
+  /**
+   * `lateMs`: how far records may be out of order, because threads send them in batches. A larger
+   * difference means that the wall clock was adjusted. With 0, the order of arrival stands: it is
+   * exact, unlike times that a busy process has read from two clocks.
+   */
+  constructor(
+    newestMax: number = RECORDS_NEWEST_MAX,
+    notableMax: number = RECORDS_NOTABLE_MAX,
+    lateMs = RECORDS_LATE_MS_MAX,
+  ) {
+    this.#newest = new Ring(newestMax, lateMs);
+    this.#notable = new Ring(notableMax, lateMs);
   }
 
   /** Returns true if only a copy of the record is kept. */
@@ -64,10 +67,12 @@ export class Records {
 class Ring {
   readonly #rows = new RecordRows();
   readonly #capacity: number;
+  readonly #lateMs: number;
   /** Records added so far. */
   #count = 0;
 
-  constructor(capacity: number) {
+  constructor(capacity: number, lateMs: number) {
+    this.#lateMs = lateMs;
     assert(capacity >= 1, "records: the capacity is at least one");
     this.#capacity = capacity;
   }
@@ -90,9 +95,13 @@ class Ring {
     const oldest = Math.max(0, this.#count - this.#capacity);
     for (let at = this.#count - 1; at >= oldest; at -= 1) {
       const recorded = this.#rows.get(at % this.#capacity);
-      if (found.length >= count && Math.abs(laterMs(recorded, found.at(-1))) > LATE_MS_MAX) break;
+      if (found.length >= count && Math.abs(laterMs(recorded, found.at(-1))) >= this.#lateMs) break;
       if (!isMeant(recorded)) continue;
-      found.splice(found.findLastIndex((other) => !isNewer(recorded, other)) + 1, 0, recorded);
+      found.splice(
+        found.findLastIndex((other) => !isNewer(recorded, other, this.#lateMs)) + 1,
+        0,
+        recorded,
+      );
       found.length = Math.min(found.length, count);
     }
     return found;
@@ -100,9 +109,9 @@ class Ring {
 }
 
 /** Whether `earlier`, which was added first, has ended after `other`. Start times are whole milliseconds. */
-function isNewer(earlier: Recorded, other: Recorded): boolean {
+function isNewer(earlier: Recorded, other: Recorded, lateMs: number): boolean {
   const ms = laterMs(earlier, other);
-  return ms > 1 && ms <= LATE_MS_MAX;
+  return ms > 1 && ms <= lateMs;
 }
 
 function laterMs({ record }: Recorded, other: Recorded | undefined): number {

@@ -20,6 +20,8 @@ import type { WholeUpdate } from "./thread-updates.ts";
 
 export interface DataPlane {
   readonly dataLoop: DataLoop;
+  /** How far the records of its requests may be out of order. */
+  readonly recordsLateMs: number;
   /** Returns the main thread's links. Rejects with `address_in_use`. */
   openLinks(options: Omit<LinkTransportOptions, "bind">): Promise<RunningLinkTransport>;
   /** Called once, before the node is created with the result. */

@@ -4,6 +4,7 @@
  */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { RECORDS_LATE_MS_MAX } from "../../core/limits.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { InstanceView } from "../../core/view.ts";
@@ -48,6 +49,7 @@ type FixedSetup = Omit<
 const SETTLED_MS_MAX = 1_000;
 
 export class DataThreads implements DataPlane {
+  readonly recordsLateMs = RECORDS_LATE_MS_MAX;
   readonly updates: ThreadUpdates;
   readonly shared: MemoryNumbers;
   /** What threads that have crashed had counted. */

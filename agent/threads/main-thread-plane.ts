@@ -21,6 +21,7 @@ import type { Attachment, DataPlane, DataPlaneSources, ThreadsStatus } from "./d
 
 export class MainThreadPlane implements DataPlane {
   readonly dataLoop: DataLoop;
+  readonly recordsLateMs = 0;
   readonly #linkBind: ListenAddress;
   #attached: DataPlaneSources | undefined;
 
