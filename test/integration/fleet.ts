@@ -81,6 +81,10 @@ export class Fleet implements AsyncDisposable {
         ...["--bind", `${host}:0`, "--link-bind", `${host}:0`, "--http-proxy", proxy],
         ...["--admin", "127.0.0.1:0"],
         ...(options.args?.includes("--dns") === true ? [] : ["--dns", "off"]),
+        // No query may reach this machine's resolver, even if the agent mistakes a name for a foreign one.
+        ...(options.args?.includes("--dns") === true && !options.args.includes("--dns-forward")
+          ? ["--dns-forward", "off"]
+          : []),
         ...(options.args?.includes("--identity") === true ? [] : ["--dev"]),
         ...(options.join === undefined ? [] : ["--join", options.join]),
         ...(options.args ?? []),

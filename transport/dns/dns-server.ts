@@ -24,6 +24,7 @@ export type AnswerDns = (
 ) => Promise<Uint8Array | undefined>;
 
 export class DnsServer {
+  readonly #isLocalAddress: (address: string) => boolean;
   readonly #udp: UdpSocket;
   readonly #tcp: Server;
   readonly #host: string;
@@ -33,7 +34,15 @@ export class DnsServer {
   #queries = 0;
   #isClosed = false;
 
-  private constructor(udp: UdpSocket, tcp: Server, host: string, port: number, answer: AnswerDns) {
+  private constructor(
+    udp: UdpSocket,
+    tcp: Server,
+    host: string,
+    port: number,
+    answer: AnswerDns,
+    isLocal: (address: string) => boolean,
+  ) {
+    this.#isLocalAddress = isLocal;
     this.#udp = udp;
     this.#tcp = tcp;
     this.#host = host;
@@ -49,12 +58,17 @@ export class DnsServer {
   }
 
   /** Rejects with `address_in_use` or `invalid_argument`. */
-  static async open(host: string, port: number, answer: AnswerDns): Promise<DnsServer> {
+  static async open(
+    host: string,
+    port: number,
+    answer: AnswerDns,
+    isLocal = isLoopback,
+  ): Promise<DnsServer> {
     for (let tries = 1; ; tries += 1) {
       const tcp = await listenTcp(host, port);
       const { port: bound } = tcp.address() as { port: number };
       try {
-        return new DnsServer(await bindUdp(host, bound), tcp, host, bound, answer);
+        return new DnsServer(await bindUdp(host, bound), tcp, host, bound, answer, isLocal);
       } catch (error) {
         tcp.close();
         if (port !== 0 || tries === PORT_TRIES) throw error;
@@ -79,7 +93,7 @@ export class DnsServer {
   /** Clients on this host have a loopback address, or the one that the server is bound to. */
   #isServed(address: string): boolean {
     const plain = address.replace(/^::ffff:/, "");
-    return isLoopback(plain) || plain === this.#host;
+    return this.#isLocalAddress(plain) || plain === this.#host;
   }
 
   async #onDatagram(message: Uint8Array, port: number, address: string): Promise<void> {

@@ -1,6 +1,5 @@
 import { createSocket } from "node:dgram";
 import { connect } from "node:net";
-import { networkInterfaces } from "node:os";
 import { afterEach, describe, expect, it } from "vitest";
 import { type AnswerDns, DnsServer } from "../../../transport/dns/dns-server.ts";
 import { answerTo, askTcp, askUdp, portIn, question } from "./dns-fixture.ts";
@@ -50,23 +49,21 @@ describe("a DNS server", () => {
     holder.close();
   });
 
-  const outward = Object.values(networkInterfaces())
-    .flatMap((entries) => entries ?? [])
-    .find(({ internal, family }) => !internal && family === "IPv4");
-
-  it.runIf(outward !== undefined)("serves only programs on this host", async () => {
+  it.runIf(process.platform === "linux")("serves only programs on this host", async () => {
     let asked = 0;
-    const server = await open(async (message) => {
+    const answer: AnswerDns = async (message) => {
       asked += 1;
       return answerTo(message, "127.77.0.1");
-    }, "0.0.0.0");
+    };
+    // Another loopback address plays the other host.
+    const address = "127.0.0.2";
+    const server = await DnsServer.open("127.0.0.1", 0, answer, (client) => client !== address);
+    servers.push(server);
     const port = portIn(server.address);
-    const { address = "" } = outward ?? {};
-    // From the external address, like another host.
     const outsider = createSocket("udp4");
     await new Promise<void>((resolve) => outsider.bind(0, address, resolve));
-    await new Promise((resolve) => outsider.send(question("a.mesh"), port, address, resolve));
-    const refused = connect({ port, host: address, localAddress: address });
+    await new Promise((resolve) => outsider.send(question("a.mesh"), port, "127.0.0.1", resolve));
+    const refused = connect({ port, host: "127.0.0.1", localAddress: address });
     await new Promise((resolve) => refused.once("close", resolve));
     expect((await askUdp(port, question("b.mesh"))).answers).toHaveLength(1);
     expect(asked).toBe(1);
