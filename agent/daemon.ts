@@ -7,9 +7,9 @@ import { flushCompileCache } from "node:module";
 import type { AgentConfig } from "./config/config.ts";
 import { Agent } from "./daemon/agent.ts";
 import { reload } from "./daemon/reload.ts";
-import { tuneV8 } from "./daemon/v8-flags.ts";
 import { notifySystemd } from "./systemd.ts";
 import { Log } from "./telemetry/log.ts";
+import { tuneV8 } from "./v8-flags.ts";
 
 /** Lets the response to `grapevine leave` be sent before the socket closes. */
 const ANSWER_MS = 50;

@@ -13,13 +13,13 @@ export function validateUpdate(
   next: PolicyObject,
   nowMs: number,
 ): string | undefined {
-  const faultOf = FAULTS.get(former["kind"]);
-  return faultOf !== undefined && faultOf(former, nowMs) === undefined
-    ? faultOf(next, nowMs)
+  const validate = VALIDATORS.get(former["kind"]);
+  return validate !== undefined && validate(former, nowMs) === undefined
+    ? validate(next, nowMs)
     : undefined;
 }
 
-const FAULTS = new Map<unknown, typeof validateSecret>([
+const VALIDATORS = new Map<unknown, typeof validateSecret>([
   ["Secret", validateSecret],
   ["ConfigMap", validateAuthorities],
 ]);

@@ -146,7 +146,7 @@ export class PolicyReplica {
   }
 
   /** The reason why other agents would refuse the statement; undefined if they would accept it. */
-  faultOf(statement: PolicyStatement): string | undefined {
+  validate(statement: PolicyStatement): string | undefined {
     if (this.store.noveltyOf(statement) === "full") return "the mesh holds too many policies";
     const { verifier, checkCertificate } = this.#options;
     return validatePolicy(statement, verifier, checkCertificate);
@@ -323,7 +323,7 @@ export class PolicyReplica {
     if (novelty === "known" || novelty === "replaced") return OLD;
     if (this.#refused.has(statement.hash, now)) return OLD;
     if (statement.acceptedAt > wall + CLOCK_TOLERANCE_MS) return "it was accepted in the future";
-    return this.faultOf(statement);
+    return this.validate(statement);
   }
 
   #refuse({ hash, signer: owner }: PolicyStatement, reason: string, now: Millis): void {

@@ -8,7 +8,7 @@ import { Session } from "node:inspector/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, it, vi } from "vitest";
-import { tuneV8 } from "../../../agent/daemon/v8-flags.ts";
+import { tuneV8 } from "../../../agent/v8-flags.ts";
 import { isOrdinary } from "../../../core/record-rows.ts";
 import { releaseRecord } from "../../../core/router/draft-record.ts";
 import { Carrier } from "../../../core/stream/carrier.ts";

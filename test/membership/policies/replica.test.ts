@@ -203,7 +203,7 @@ describe("policies", () => {
     const forged = new Uint8Array(statement.message);
     forged[10] = (forged[10] as number) ^ 1;
     const read = readPolicy(forged);
-    expect(typeof read === "string" ? read : b.replica.faultOf(read)).toMatch(/receipt is not/);
+    expect(typeof read === "string" ? read : b.replica.validate(read)).toMatch(/receipt is not/);
   });
 
   it("that a newer version wrote leave the last readable one in effect, after a restart too", () => {

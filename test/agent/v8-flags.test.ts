@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { expect, it } from "vitest";
-import { V8_FLAGS } from "../../../agent/daemon/v8-flags.ts";
+import { V8_FLAGS } from "../../agent/v8-flags.ts";
 
 it("V8 knows the flags that the agent sets", () => {
   const { status, stderr } = spawnSync(process.execPath, [...V8_FLAGS, "-e", ""]);
