@@ -14,7 +14,8 @@ if (!/\/_cacache\/tmp\/git-clone[^/]*$/.test(here)) {
 } else if (realpathSync(INIT_CWD) !== here) {
   undoGlobalLink();
   // With --global, npm has installed nothing in the clone.
-  if (!existsSync("node_modules")) run("npm", "ci", "--global=false", "--location=project", "--include=dev", `--prefix=${here}`);
+  if (!existsSync("node_modules"))
+    run("npm", "ci", "--global=false", "--location=project", "--include=dev", `--prefix=${here}`);
   run("node_modules/.bin/node", "packaging/git/main.ts");
 }
 
