@@ -1,4 +1,5 @@
 /** Creates the components of the failure detector and wires them together. */
+
 import type { Millis } from "../../core/types.ts";
 import { Awareness } from "./awareness.ts";
 import type { Beliefs } from "./beliefs.ts";
@@ -18,6 +19,7 @@ import { Registry } from "./registry.ts";
 import { Rumours } from "./rumours.ts";
 import { Suspicions } from "./suspicion.ts";
 import { Verdicts } from "./verdicts.ts";
+import { WITNESS_ANSWERS_MIN } from "./witness.ts";
 
 /** State shared by several components. */
 export interface SharedParts {
@@ -80,7 +82,13 @@ export function createParts(options: MembershipOptions, common: SharedParts, now
   });
   const { beliefs } = ledger;
   const dissemination = new Dissemination({ ...shared, ledger });
-  const verdicts = new Verdicts({ ...shared, self: selfSlot, ledger, beliefs });
+  const verdicts: Verdicts = new Verdicts({
+    ...shared,
+    self: selfSlot,
+    ledger,
+    beliefs,
+    hasWitness: (at) => prober.witness.vouches(WITNESS_ANSWERS_MIN, at),
+  });
   const prober = new Prober(
     {
       ...shared,

@@ -9,6 +9,7 @@
  * Another live process with this node's key, a rival, is not superseded, because that contest would
  * never end. This node takes its identity back once the rival has left or no longer answers.
  */
+
 import type { CloseReason } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import type { Awareness } from "./awareness.ts";
@@ -19,6 +20,7 @@ import type { MemberEvents } from "./member-events.ts";
 import type { MembershipOutput } from "./output.ts";
 import type { OwnAnnouncement } from "./own.ts";
 import { type Accusation, type Announcement, compareLives, type Life } from "./records.ts";
+import { WITNESS_ANSWERS_MIN } from "./witness.ts";
 
 /** A refutation is delayed no longer than this, because no death may be permanent. */
 const HELD_BACK_MS_MAX = 600_000;
@@ -28,8 +30,6 @@ const REST_MS = 2_000;
 const IGNORED_ACCUSER_INTERVAL_MS = 1_000;
 /** A rival's address is dialled at this interval, to learn whether it is still running. */
 const RIVAL_CHECK_MS = 5_000;
-/** Fewer consecutive answers of a witness may be luck on a network that loses most packets. */
-const ANSWERS_TO_EXCUSE = 3;
 /** A witness is probed for up to nine intervals after this node's own network has recovered. */
 const ANSWERS_TO_RELEASE = 10;
 
@@ -114,7 +114,7 @@ export class Refutation {
     if (!isAuthentic()) return "forged";
     if (isPresent) this.#countAgainstHealth(accuser);
     // After a partition, the members on this side need this node, so it must not hold back.
-    const isAtFault = isPresent && !this.#parts.hasWitness(ANSWERS_TO_EXCUSE, now);
+    const isAtFault = isPresent && !this.#parts.hasWitness(WITNESS_ANSWERS_MIN, now);
     const healthyMs = isAtFault ? this.#damping.healthyMs(verdict, accuser, now) : 0;
     this.#contradictions.add(accuser, subject, now);
     this.#plan(accusation, healthyMs, isCredible, now);

@@ -43,6 +43,8 @@ export interface VerdictParts {
   readonly observers: Observers;
   readonly peers: Peers;
   readonly awareness: Awareness;
+  /** Whether some peer keeps answering, although others are silent. */
+  readonly hasWitness: (now: Millis) => boolean;
   readonly suspicions: Suspicions;
   readonly ledger: Ledger;
   readonly beliefs: Beliefs;
@@ -74,12 +76,11 @@ export class Verdicts {
 
   /** This node's own probes show that a member does not answer. */
   suspect(slot: number, basis: Basis, now: Millis, out: MembershipOutput): void {
-    const { members, suspicions, awareness, ledger, beliefs, config, observers, self } =
-      this.#parts;
+    const { members, suspicions, ledger, beliefs, config, observers, self } = this.#parts;
     const life = members.life(slot);
     if (life === undefined || !members.isPresent(slot) || this.#isRechecking(now)) return;
     const isPrivate = this.isIsolated(now);
-    if ((awareness.isMuted || ledger.isHeldBack) && !isPrivate) return;
+    if ((this.#isMuted(now) || ledger.isHeldBack) && !isPrivate) return;
     const suspicion = suspicions.open(slot, life, now);
     if (suspicion.own !== undefined) return;
     const others = observers
@@ -152,7 +153,7 @@ export class Verdicts {
   }
 
   onDeadline(now: Millis, out: MembershipOutput): void {
-    const { suspicions, beliefs, awareness, members, self } = this.#parts;
+    const { suspicions, beliefs, members, self } = this.#parts;
     if (beliefs.hasPrivateVerdicts && !this.isIsolated(now)) beliefs.clearAllPrivate(now, out);
     if (this.#isRechecking(now)) return;
     this.#recheckUntil = undefined;
@@ -166,8 +167,13 @@ export class Verdicts {
       if (isPrivate) beliefs.showPrivately(slot, DEAD, now, out);
       else if (suspicion.accusers.size > 0) {
         beliefs.accuse(slot, "dead", basis === "deaf" ? "deaf" : "agreed", now, out);
-      } else if (!awareness.isMuted) beliefs.accuse(slot, "dead", basis, now, out);
+      } else if (!this.#isMuted(now)) beliefs.accuse(slot, "dead", basis, now, out);
     }
+  }
+
+  /** The few that survive an outage miss most answers, too, and must still declare the others dead. */
+  #isMuted(now: Millis): boolean {
+    return this.#parts.awareness.isMuted && !this.#parts.hasWitness(now);
   }
 
   #isRechecking(now: Millis): boolean {

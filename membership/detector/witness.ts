@@ -10,6 +10,8 @@ import type { Peers } from "./peers.ts";
 
 /** Observers send a probe in each interval. */
 const HEARD_INTERVALS = 2;
+/** Fewer consecutive answers may be luck on a network that loses most packets. */
+export const WITNESS_ANSWERS_MIN = 3;
 /** Accusations from the other side still arrive for a while after a partition has ended. */
 const VALID_INTERVALS = 5;
 
