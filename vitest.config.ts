@@ -10,7 +10,7 @@ const PACKAGED = ["test/integration/packaged-command.ts"];
 const SIMULATOR = [
   "test/bench/gossip/{calibration,tier}.test.ts",
   "test/sim/mutants/hunt.test.ts",
-  "test/sim/regressions.test.ts",
+  "test/sim/{defences,defences-directory,regressions,scenarios}.test.ts",
   "test/bench/swim/experiment.test.ts",
 ];
 const REAL = "test/integration/sim-real.test.ts";
