@@ -8,10 +8,12 @@
  * Callers on sockets have two more excuses. Tunnels are not hedged, so they wait until a link that a
  * fault has left silent misses its ping. And a probe that its caller aborts delays the next one.
  */
+
 import { LINK_DEFAULTS } from "../../../core/link/config.ts";
 import { BREAKER_DEFAULTS } from "../../../policies/breaker.ts";
 import type { CreateChecker } from "../checker.ts";
 import { Demand } from "../demand.ts";
+import { Sightings } from "../sightings.ts";
 
 const RECOVERY_MS = 10_000;
 const FAILED_SHARE_MAX = 0.01;
@@ -21,6 +23,7 @@ const NEXT_PROBE_US = (BREAKER_DEFAULTS.outageProbeMs + SLACK_MS) * 1_000;
 
 export const recovered: CreateChecker = () => {
   const demand = new Demand(RECOVERY_MS);
+  const sightings = new Sightings();
   let asked = 0;
   const failed: string[] = [];
   let hasSockets = false;
@@ -32,6 +35,11 @@ export const recovered: CreateChecker = () => {
     countsCases: true,
     on: {
       ...demand.on,
+      ...sightings.on,
+      stop: (event, report) => {
+        demand.on.stop?.(event, report);
+        sightings.on.stop(event, report);
+      },
       request: (event, report) => {
         hasSockets = event.isOnSockets === true;
         demand.on.request?.(event, report);
@@ -45,11 +53,15 @@ export const recovered: CreateChecker = () => {
         excused.set(`circuit_open ${node} ${service}`, at + NEXT_PROBE_US);
       },
       outcome: (event, report) => {
-        const service = demand.serviceOf(event);
-        // Breakers do not matter if the node does not know the service (L-D11) or a member (L-M7)
-        // yet.
+        // Whether the node learns of a member (L-M7) and its instances (L-D11) in time is judged
+        // elsewhere; once it has, it must use them.
         const isUnseen = event.error === "unknown_service" || event.error === "no_instance";
-        if (service === undefined || isUnseen) return;
+        const service = demand.serviceOf(
+          event,
+          (host, askedAt) =>
+            !isUnseen || sightings.hasKnown(event.node, host, askedAt - SLACK_MS * 1_000),
+        );
+        if (service === undefined) return;
         const { at, node, request, status, error } = event;
         const until = excused.get(error) ?? excused.get(`${error} ${node} ${service}`) ?? 0;
         if (hasSockets && at < until) return;
