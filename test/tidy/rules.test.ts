@@ -67,7 +67,7 @@ describe("the order of subfolders", () => {
     expect(check(subfolderOrder, { [from]: `import type { T } from "${to}";` })[0]).toContain(why);
   });
 
-  it("allows earlier folders, the own one, and files at the top", () => {
+  it("allows imports from earlier folders, the same folder and top-level files", () => {
     const source = 'import "../link/b.ts"; import "./c.ts"; import "../view.ts";';
     expect(check(subfolderOrder, { "core/router/a.ts": source })).toEqual([]);
   });
