@@ -8,7 +8,7 @@ export class Retry {
   #timer: NodeJS.Timeout | undefined;
   #pauseMs = FIRST_PAUSE_MS;
 
-  /** `work` reports its own failures, and calls `after` again. */
+  /** `work` is repeated if it rejects, or if it calls `after(true)` itself. */
   constructor(work: () => Promise<unknown>) {
     this.#work = work;
   }

@@ -5,9 +5,11 @@
 import { isDeepStrictEqual } from "node:util";
 import type { PolicyReplica } from "../../membership/policies/replica.ts";
 import type { GatewayPort } from "../../policies/gateways/gateway-routing.ts";
+import { isPortHeld } from "../../transport/http/held-port.ts";
 import type { AgentConfig } from "../config/config.ts";
 import type { Trust } from "../identity/trust.ts";
 import { Retry } from "../retry.ts";
+import { Sequencer } from "../sequencer.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { GatewayListeners } from "./gateway-listeners.ts";
 import type { OpenServiceListener, ServiceListener } from "./service-listener.ts";
@@ -34,8 +36,7 @@ export class Gateways {
   >();
   readonly #failed = new Map<string, { readonly port: GatewayPort; readonly why: string }>();
   readonly #retry = new Retry(() => this.#enqueue(() => this.#follow()));
-  /** Updates run one after the other. */
-  #updates: Promise<void> = Promise.resolve();
+  readonly #sequencer = new Sequencer();
   #isClosed = false;
   #claimed: ReadonlySet<number> = new Set();
 
@@ -58,7 +59,7 @@ export class Gateways {
   /** The policies or the agent's certificate have changed. */
   update(): Promise<void> {
     const { config, trust, policies, listeners } = this.#options;
-    if (config.labels["gateway"] !== "true") return this.#updates;
+    if (config.labels["gateway"] !== "true") return Promise.resolve();
     return this.#enqueue(async () => {
       await listeners.update(policies.enforced(), trust.identity.certificate);
       await this.#follow();
@@ -80,16 +81,15 @@ export class Gateways {
 
   async #end(how: "stopListening" | "drain" | "close"): Promise<void> {
     this.#isClosed = true;
-    await this.#updates;
+    await this.#sequencer.whenIdle();
     this.#retry.after(false);
     await Promise.all([...this.#open.values()].map(({ listener }) => listener[how]()));
   }
 
   #enqueue(update: () => Promise<void>): Promise<void> {
-    this.#updates = this.#updates
-      .then(() => (this.#isClosed ? undefined : update()))
+    return this.#sequencer
+      .run("", async () => (this.#isClosed ? undefined : update()))
       .catch((error: unknown) => this.#logger.error({ err: error }, "cannot update the Gateways"));
-    return this.#updates;
   }
 
   async #follow(): Promise<void> {
@@ -123,6 +123,9 @@ export class Gateways {
   async #listen(key: string, port: GatewayPort): Promise<void> {
     const address = { host: this.#hostOf(port), port: port.port };
     const name = `gateway:${address.host}:${address.port}`;
+    // Names close their connections when they leave the port, so a futile attempt would hurt them.
+    const isRepeated = this.#failed.has(key) && WILDCARDS.includes(address.host);
+    if (isRepeated && (await isPortHeld(address.port))) return;
     try {
       await this.#claim([port]);
       const listener = await this.#options.openListener(address, name, { gateway: key });

@@ -28,10 +28,13 @@ let rig: Rig;
 let gateways: Gateways;
 let documents: readonly PolicyDocument[];
 let port: number;
+/** The ports that names were asked to leave, each time. */
+let claims: number[][];
 
 beforeEach(async () => {
   rig = new Rig();
   port = await freePort();
+  claims = [];
   const sink = { write: () => {}, flush: async () => undefined };
   const listeners = new GatewayListeners({ id: identity.id, secretKey: identity.privateKey.raw });
   const front = {
@@ -46,7 +49,7 @@ beforeEach(async () => {
   const parts = {
     config: { labels: { gateway: "true" }, bind: { host: "127.0.0.1" } },
     trust: { identity },
-    claimPorts: async () => {},
+    claimPorts: async (ports: ReadonlySet<number>) => void claims.push([...ports]),
     log: new Log({ level: "info", sink, readable: false }),
     policies: { enforced: () => documents },
     listeners,
@@ -62,7 +65,7 @@ afterEach(async () => {
 afterAll(() => rmSync(dataDir, { recursive: true, force: true }));
 
 /** An HTTPS port without routes, for clients with a certificate from this authority. */
-function checking(authority: string): readonly PolicyDocument[] {
+function checking(authority: string, address = "127.0.0.1"): readonly PolicyDocument[] {
   const stringData = { "tls.crt": EXAMPLE_CERT, "tls.key": EXAMPLE_KEY };
   const caCertificateRefs = [{ kind: "ConfigMap", group: "", name: "clients" }];
   const tls = { frontend: { default: { validation: { caCertificateRefs } } } };
@@ -70,7 +73,9 @@ function checking(authority: string): readonly PolicyDocument[] {
   return [
     object("Secret", "cert", {}, sealSecret({ stringData }, [identity.id])),
     object("ConfigMap", "clients", {}, { data: { "ca.crt": authority } }),
-    gatewayWith({ tls }, [listener("web", { port, protocol: "HTTPS", tls: { certificateRefs } })]),
+    gatewayWith({ tls, addresses: [{ value: address }] }, [
+      listener("web", { port, protocol: "HTTPS", tls: { certificateRefs } }),
+    ]),
   ];
 }
 
@@ -121,4 +126,16 @@ it("listens as soon as another program has left its port, and says so until then
   other.close();
   await expect.poll(() => gateways.closedPorts(gateway), { timeout: 5_000 }).toEqual([]);
   expect(await ask()).toBe(404);
+});
+
+it("does not take a port from names again while another program still has it", async () => {
+  const other = net.createServer();
+  await new Promise<void>((resolve) => other.listen(port, "127.0.0.1", resolve));
+  documents = checking(EXAMPLE_CERT, "0.0.0.0");
+  await gateways.update();
+  await gateways.update();
+  expect(claims).toEqual([[port], []]);
+  other.close();
+  await expect.poll(() => ask().catch(() => "closed"), { timeout: 5_000 }).toBe(404);
+  expect(claims.at(-1)).toEqual([port]);
 });
