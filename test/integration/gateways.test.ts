@@ -1,9 +1,11 @@
 import { writeFileSync } from "node:fs";
 import * as https from "node:https";
+import * as net from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "./example-certificate.ts";
 import { type AgentProcess, eventually, Fleet, freePort } from "./fleet.ts";
+import { INSPECTED, Inspector } from "./inspector.ts";
 
 const fleet = new Fleet();
 afterAll(() => fleet[Symbol.asyncDispose]());
@@ -99,6 +101,7 @@ beforeAll(async () => {
   gateway = await fleet.agent("edge", {
     join: other.bind,
     args: ["--label", "gateway=true", "--data-threads", "2"],
+    env: INSPECTED,
   });
   const port = await fleet.server((request, response) => {
     const { host, "x-forwarded-proto": proto } = request.headers;
@@ -121,6 +124,42 @@ describe("a Gateway", () => {
       (answer) => answer[0] === 200,
     );
     expect(value).toEqual([200, `127.0.0.1:${ports.http} http`]);
+  });
+
+  it("is served by data threads while the main thread is blocked", async () => {
+    using inspector = await Inspector.attach(gateway);
+    let isBlocked = true;
+    const blocked = inspector
+      .run("const end = Date.now() + 1_500; while (Date.now() < end);")
+      .then(() => {
+        isBlocked = false;
+      });
+    let answered = 0;
+    while (isBlocked) {
+      await secureGet("www.example.org");
+      if (isBlocked) answered += 1;
+    }
+    await blocked;
+    expect(answered).toBeGreaterThan(5);
+  });
+
+  it("is pending while another program has its port, and listens once that has gone", async () => {
+    const taken = await freePort();
+    const program = net.createServer();
+    await new Promise<void>((resolve) => program.listen(taken, "127.0.0.1", resolve));
+    const listeners = [{ name: "http", port: taken, protocol: "HTTP" }];
+    const spec = { gatewayClassName: "mesh", listeners };
+    writeFileSync(
+      file("late.json"),
+      JSON.stringify({ apiVersion, kind: "Gateway", metadata: metadata("late"), spec }),
+    );
+    await fleet.command(gateway, ["policy", "apply", "-f", file("late.json")]);
+    const status = async () => (await fleet.command(gateway, ["policy", "get", "--json"])).stdout;
+    await eventually("the reason", 10_000, status, (text) => /"Pending".*EADDRINUSE/s.test(text));
+    program.close();
+    await eventually("the listener", 10_000, status, (text) => !text.includes("EADDRINUSE"));
+    expect((await fetch(`http://127.0.0.1:${taken}/`)).status).toBe(404);
+    await fleet.command(gateway, ["policy", "delete", "-f", file("late.json")]);
   });
 
   it("terminates TLS with the certificate in its Secret, which other agents cannot read", async () => {
