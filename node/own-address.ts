@@ -8,7 +8,7 @@ import type { Millis, NodeId } from "../core/types.ts";
 import type { Advertised } from "./contract.ts";
 
 const TICK_MS = 1_000;
-const WITNESSES_MAX = 3;
+const TESTERS_MAX = 3;
 const CANDIDATES_MAX = 4;
 /** A dial-back costs each side a handshake per port, so a good address is rarely tested. */
 const REACHED_INTERVAL_MS = 60_000;
@@ -40,7 +40,7 @@ export interface OwnAddressParts {
   /** What this node advertises if it chooses `host`; configured addresses do not depend on it. */
   readonly advertisedAt: (host: string) => Advertised;
   /** The peers that can judge this node's address, and the local end of the connection to each. */
-  readonly witnesses: () => readonly Witness[];
+  readonly testers: () => readonly Tester[];
   /**
    * Calls `done` later, with the failure of each dial or "" where it reached this node; with
    * undefined if the peer does not answer, as earlier releases do not.
@@ -53,7 +53,7 @@ export interface OwnAddressParts {
   readonly onMove: (advertised: Advertised) => void;
 }
 
-export interface Witness {
+export interface Tester {
   readonly peer: NodeId;
   readonly local: string;
 }
@@ -105,17 +105,17 @@ export class OwnAddress {
   /** Runs every second; call it sooner when a connection has opened. */
   review(): void {
     const hosts = this.#parts.hosts();
-    const witnesses = this.#parts.witnesses();
-    const used = hosts.filter((host) => witnesses.some(({ local }) => local === host));
+    const testers = this.#parts.testers();
+    const used = hosts.filter((host) => testers.some(({ local }) => local === host));
     const isUnused = !this.#isConfirmed && used.length > 0 && !used.includes(this.#host);
     if (isUnused || !hosts.includes(this.#host)) this.#moveTo(used[0] ?? hosts[0] ?? this.#host);
-    if (witnesses.length === 0 || this.#roundAt === Number.POSITIVE_INFINITY) return;
+    if (testers.length === 0 || this.#roundAt === Number.POSITIVE_INFINITY) return;
     const isNews = used.some((host) => !this.#tested.has(host));
     if (!isNews && this.#parts.clock.now() < this.#roundAt) return;
     this.#tested = new Set(used);
     // Addresses that no connection uses are worth a dial only once the others have failed.
     const all = new Set([this.#host, ...used, ...(this.#failedRounds > 0 ? hosts : [])]);
-    this.#askAbout([...all].slice(0, CANDIDATES_MAX), this.#draw(witnesses));
+    this.#askAbout([...all].slice(0, CANDIDATES_MAX), this.#draw(testers));
   }
 
   #moveTo(host: string): void {
@@ -131,15 +131,15 @@ export class OwnAddress {
   }
 
   /** Random peers, from as many networks as possible. After a success, one is enough. */
-  #draw(witnesses: readonly Witness[]): NodeId[] {
-    const left = [...witnesses];
-    const drawn: Witness[] = [];
+  #draw(testers: readonly Tester[]): NodeId[] {
+    const left = [...testers];
+    const drawn: Tester[] = [];
     const isRoutine = this.#isConfirmed && this.#failedRounds === 0 && this.#tested.size <= 1;
-    while (left.length > 0 && drawn.length < (isRoutine ? 1 : WITNESSES_MAX)) {
+    while (left.length > 0 && drawn.length < (isRoutine ? 1 : TESTERS_MAX)) {
       const fresh = left.filter(({ local }) => !drawn.some((each) => each.local === local));
       const among = fresh.length > 0 ? fresh : left;
-      const witness = among[this.#parts.random.below(among.length)] as Witness;
-      drawn.push(...left.splice(left.indexOf(witness), 1));
+      const tester = among[this.#parts.random.below(among.length)] as Tester;
+      drawn.push(...left.splice(left.indexOf(tester), 1));
     }
     return drawn.map(({ peer }) => peer);
   }

@@ -9,7 +9,7 @@ import type { NodeId } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
 import type { Advertised } from "../../node/contract.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
-import { OwnAddress, type Unreached, type Witness } from "../../node/own-address.ts";
+import { OwnAddress, type Tester, type Unreached } from "../../node/own-address.ts";
 import { type Resolved, SeedNames } from "../../node/seed-names.ts";
 import { listNames } from "../../observe/format.ts";
 import type { UnreachedAddress } from "../../observe/report.ts";
@@ -73,7 +73,7 @@ export class Addressing {
         random,
         hosts: () => this.#hosts(),
         advertisedAt: (host) => this.#advertisedAt(host),
-        witnesses: () => this.#witnesses(),
+        testers: () => this.#testers(),
         ask: (peer, dials, done) => void planes.control.askToDial(peer, dials).then(done),
         onMove: (advertised) => this.#onMove(advertised),
       },
@@ -142,7 +142,7 @@ export class Addressing {
     if (!isUnspecified(host) && isIP(host) !== 0 && !this.#hasAddress(host)) {
       return `this host no longer has ${host}: change or omit ${listen}, and restart the agent`;
     }
-    if (isLoopback(host) && this.#witnesses().some(({ local }) => !isLoopback(local))) {
+    if (isLoopback(host) && this.#testers().some(({ local }) => !isLoopback(local))) {
       return `it listens only on ${host}: change or omit ${listen}, and restart the agent`;
     }
     const { config } = this.#parts;
@@ -184,7 +184,7 @@ export class Addressing {
   }
 
   /** A peer on this host reaches every listener, so it can only judge a configured address. */
-  #witnesses(): readonly Witness[] {
+  #testers(): readonly Tester[] {
     const { config, planes } = this.#parts;
     const all = planes.control.localEnds();
     const remote = all.filter(({ local, remote }) => local !== remote && !isLoopback(local));

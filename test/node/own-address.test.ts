@@ -20,7 +20,7 @@ function host(hosts: string[], peers: Record<string, Peer>, given?: string) {
       random: new SeededRandom(1),
       hosts: () => state.hosts,
       advertisedAt: (at) => ({ bind: given ?? `${at}:1`, link: `${at}:2` }),
-      witnesses: () =>
+      testers: () =>
         Object.entries(state.peers).map(([peer, { local }]) => ({ peer: peer as NodeId, local })),
       ask: (peer, dials, done) => {
         const { reaches } = state.peers[peer] ?? {};
