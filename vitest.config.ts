@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { defineConfig } from "vitest/config";
+import { defineConfig, type TestProjectConfiguration } from "vitest/config";
 
 // Unit tests run in parallel on both cores. Integration tests start whole agents: those that wait for
 // conditions run four files at a time, and those that measure how agents react in time run last, one
@@ -8,16 +8,37 @@ import { defineConfig } from "vitest/config";
 // releases; `npm test` leaves these three out, and .ci/run does not.
 const PACKAGED = ["test/integration/packaged-command.ts"];
 const SIMULATOR = [
+  "test/browser/replay.test.ts",
   "test/bench/gossip/{calibration,tier}.test.ts",
   "test/sim/mutants/hunt.test.ts",
-  "test/sim/{defences,defences-directory,regressions,scenarios}.test.ts",
+  "test/sim/{defences,defences-directory,determinism,regressions,scenarios}.test.ts",
   "test/bench/swim/experiment.test.ts",
 ];
 const REAL = "test/integration/sim-real.test.ts";
 /** Their files share modules, because loading these takes longer than most of the tests. */
 const QUICK =
   "test/{agent,cli,core,lab,node,observe,packaging,policies,telemetry,types}/**/*.test.ts";
-const TIMED = "test/integration/{faults,floods,greedy-clients,rolling-restart,startup}.test.ts";
+const TIMED = "test/integration/{faults,rolling-restart,startup}.test.ts";
+/** Timed as well, and too slow for `npm test`. */
+const FLOODS = "test/integration/{floods,greedy-clients}.test.ts";
+
+function timed(name: string, files: string, groupOrder: number): TestProjectConfiguration {
+  return {
+    test: {
+      name,
+      include: [files],
+      globalSetup: PACKAGED,
+      // As on hosts with more processors than those where tests usually run.
+      env: { GRAPEVINE_DATA_THREADS: process.env["GRAPEVINE_DATA_THREADS"] ?? "1" },
+      pool: "forks",
+      maxWorkers: 1,
+      fileParallelism: false,
+      testTimeout: 120_000,
+      hookTimeout: 120_000,
+      sequence: { groupOrder },
+    },
+  };
+}
 
 export default defineConfig({
   test: {
@@ -50,7 +71,7 @@ export default defineConfig({
         test: {
           name: "integration",
           include: ["test/integration/**/*.test.ts"],
-          exclude: [TIMED, REAL],
+          exclude: [TIMED, FLOODS, REAL],
           globalSetup: PACKAGED,
           // The default depends on the number of processors. data-planes.test.ts has every combination.
           env: { GRAPEVINE_DATA_THREADS: process.env["GRAPEVINE_DATA_THREADS"] ?? "0" },
@@ -62,21 +83,7 @@ export default defineConfig({
           sequence: { groupOrder: 1 },
         },
       },
-      {
-        test: {
-          name: "integration-timed",
-          include: [TIMED],
-          globalSetup: PACKAGED,
-          // As on hosts with more processors than those where tests usually run.
-          env: { GRAPEVINE_DATA_THREADS: process.env["GRAPEVINE_DATA_THREADS"] ?? "1" },
-          pool: "forks",
-          maxWorkers: 1,
-          fileParallelism: false,
-          testTimeout: 120_000,
-          hookTimeout: 120_000,
-          sequence: { groupOrder: 2 },
-        },
-      },
+      timed("integration-timed", TIMED, 2),
       {
         test: {
           name: "simulator",
@@ -105,6 +112,7 @@ export default defineConfig({
           sequence: { groupOrder: 5 },
         },
       },
+      timed("system-timed", FLOODS, 7),
       {
         test: {
           name: "compatibility",
