@@ -9,23 +9,25 @@ export const keptVersion: CreateChecker = () => {
   /** By node and subject: the version in force, and the one that a restart must restore. */
   const held = new Map<number, Map<string, number>>();
   const owed = new Map<number, Map<string, number>>();
-  const hasLostWrites = new Set<number>();
+  /** A power failure excuses one restart; what a full disk refused may be missing at any later one. */
+  const hasLostPower = new Set<number>();
+  const hadFullDisk = new Set<number>();
   return {
     name: "S-P4",
     statement: "an agent never returns to an older policy or list of revocations",
     on: {
       fault: ({ fault, left }) => {
-        if (fault === "disk full") for (const node of left) hasLostWrites.add(node);
+        if (fault === "disk full") for (const node of left) hadFullDisk.add(node);
       },
       stop: ({ node, how }) => {
-        if (how === "power") hasLostWrites.add(node);
+        if (how === "power") hasLostPower.add(node);
       },
       start: ({ node, disk }) => {
         const before = owed.get(node) ?? held.get(node);
         held.delete(node);
         owed.delete(node);
-        if (before !== undefined && disk === "kept" && !hasLostWrites.has(node))
-          owed.set(node, before);
+        const isExcused = hasLostPower.delete(node) || hadFullDisk.has(node) || disk !== "kept";
+        if (before !== undefined && !isExcused) owed.set(node, before);
       },
       adopted: ({ node, subject, version }, report) => {
         const versions = held.get(node) ?? new Map<string, number>();
