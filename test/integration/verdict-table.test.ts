@@ -208,10 +208,10 @@ it("says how many of all calls failed", () => {
 });
 
 it.each(CELLS)("agrees with the client of $protocol on $failure", (cell) => {
-  expect(counted.get(cell)).toBeGreaterThan(0.1);
-  expect(Math.abs(reported(overview, cell) - (counted.get(cell) ?? 0))).toBeLessThanOrEqual(
-    TOLERANCE,
-  );
+  const [verdict, client] = [reported(overview, cell), counted.get(cell) ?? 0];
+  const both = `the verdict says ${verdict}, the client ${client}`;
+  expect(client).toBeGreaterThan(0.1);
+  expect(Math.abs(verdict - client), both).toBeLessThanOrEqual(TOLERANCE);
 });
 
 it("gives a remedy in every cell, and none that makes it worse", async () => {
