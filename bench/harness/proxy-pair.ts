@@ -46,20 +46,27 @@ export async function startProxyPair(
     BACK_NAME,
     PROTOCOL: protocol,
   };
-  const write = (file: URL) => {
-    const template = readFileSync(file, "utf8");
-    const unique = `${port}-${basename(fileURLToPath(file))}`;
-    const path = join(place.directory, unique);
-    writeFileSync(
-      path,
-      template.replace(/@([A-Z_]+)@/g, (_, key: string) => values[key] ?? ""),
-    );
-    return path;
-  };
+  const write = (file: URL) => writeConfig(place, file, port, values);
   const home = { ...env, HOME: place.directory };
   const pids = [
     await place.serve(program, args(write(back)), backPort, home),
     await place.serve(program, args(write(front)), port, home),
   ];
   return { name, port, pids };
+}
+
+/** Writes a configuration with its @NAMES@ replaced, and returns its path, which `port` makes unique. */
+export function writeConfig(
+  place: Workplace,
+  template: URL,
+  port: number,
+  values: Readonly<Record<string, string>>,
+): string {
+  const path = join(place.directory, `${port}-${basename(fileURLToPath(template))}`);
+  const text = readFileSync(template, "utf8");
+  writeFileSync(
+    path,
+    text.replace(/@([A-Z_]+)@/g, (_, key: string) => values[key] ?? ""),
+  );
+  return path;
 }

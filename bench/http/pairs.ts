@@ -44,9 +44,11 @@ const haproxy = (name: string, protocol: string): Peer => ({
   args: (config) => ["-db", "-q", "-f", config],
 });
 
+export const HAPROXY_H2 = haproxy("haproxy h2", "h2");
+
 const PEERS: readonly Peer[] = [
   haproxy("haproxy h1", "http/1.1"),
-  haproxy("haproxy h2", "h2"),
+  HAPROXY_H2,
   {
     name: "nginx",
     program: "nginx",
@@ -109,9 +111,10 @@ export async function startAgents(
   servicePort: number,
   protocol: "http" | "grpc" = "http",
   env: Record<string, string> = {},
+  frontArgs: readonly string[] = [],
 ): Promise<Pair & Record<"front" | "back", AgentProcess>> {
   const back = await fleet.agent("back", { env });
-  const front = await fleet.agent("front", { join: back.bind, env });
+  const front = await fleet.agent("front", { join: back.bind, env, args: frontArgs });
   const service = ["bench", "--port", `${servicePort}`, "--protocol", protocol];
   const registered = await fleet.command(back, ["register", ...service]);
   if (registered.code !== 0) throw new Error(`cannot register the service: ${registered.stderr}`);
