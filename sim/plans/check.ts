@@ -66,6 +66,7 @@ const WORKLOAD: Rules = {
   requestsPerBurst: optional(values.whole(1)),
   callsPerSecond: optional(AMOUNT),
   limitPerSecond: optional(AMOUNT),
+  requestsPerCrowd: optional(values.whole(1)),
   guardedPerSecond: optional(AMOUNT),
 };
 

@@ -40,6 +40,8 @@ export interface WorkloadPlan {
    * Applications send three times as many. No such service by default.
    */
   readonly limitPerSecond?: number;
+  /** Its requests arrive this many at a time, more than one instance admits; 1 by default. */
+  readonly requestsPerCrowd?: number;
   /** Requests per second for a service that admits only half of the nodes; 0 by default. */
   readonly guardedPerSecond?: number;
 }

@@ -238,10 +238,14 @@ function drawBurstSize(seed: number): { requestsPerBurst?: number } {
   return new Draws(seed, 0xb512e).chance(0.25) ? { requestsPerBurst: 100 } : {};
 }
 
-/** Some meshes have a rate-limited service. */
-function drawLimit(seed: number, nodes: number): { limitPerSecond?: number } {
-  const isLimited = nodes <= CALLING_NODES_MAX && new Draws(seed, 0x11317).chance(0.25);
-  return isLimited ? { limitPerSecond: 10 } : {};
+/** Some meshes have a rate-limited service. Its admission only refuses requests that come in crowds. */
+function drawLimit(
+  seed: number,
+  nodes: number,
+): { limitPerSecond?: number; requestsPerCrowd?: number } {
+  const draws = new Draws(seed, 0x11317);
+  if (nodes > CALLING_NODES_MAX || !draws.chance(0.25)) return {};
+  return { limitPerSecond: 10, ...(draws.chance(0.5) && { requestsPerCrowd: 20 }) };
 }
 
 /** Some meshes have a service that admits only some callers. */

@@ -119,7 +119,8 @@ export class Workload {
     if (burstsPerSecond > 0 && services > 0) this.#scheduleBurst(1, burstsPerSecond);
     // More than the service takes.
     if (limitPerSecond > 0) {
-      this.#scheduleFor(LIMITED_SERVICE, 0x113d, 1, limitPerSecond * EXCESS);
+      const { requestsPerCrowd: crowd = 1 } = workload;
+      this.#scheduleFor(LIMITED_SERVICE, 0x113d, 1, (limitPerSecond * EXCESS) / crowd, crowd);
     }
   }
 
@@ -154,19 +155,20 @@ export class Workload {
     });
   }
 
-  /** Sends requests for one service from random nodes. */
-  #scheduleFor(service: string, salt: number, number: number, perSecond: number): void {
+  /** Sends requests for one service from random nodes; those of a crowd share a key. */
+  #scheduleFor(service: string, salt: number, number: number, perSecond: number, crowd = 1): void {
     const { world, hosts, plan } = this.#fleet;
     const key = streamKey(plan.seed, salt);
     const pauseUs = Math.ceil((2_000_000 / perSecond) * drawFloat(key, number * 2));
     world.plan(world.now + pauseUs, undefined, "workload", () => {
       if (this.#isOver) return;
-      this.#scheduleFor(service, salt, number + 1, perSecond);
+      this.#scheduleFor(service, salt, number + 1, perSecond, crowd);
       const { agent } = hosts[drawBelow(key, number * 2 + 1, hosts.length)] as Host;
       if (agent === undefined || agent.lane.isPaused) return;
-      world.plan(world.now, agent.lane, "workload", () =>
-        this.#get(agent, service, undefined, SHORT_BYTES),
-      );
+      const shared = crowd > 1 ? "crowd" : undefined;
+      world.plan(world.now, agent.lane, "workload", () => {
+        for (let sent = 0; sent < crowd; sent += 1) this.#get(agent, service, shared, SHORT_BYTES);
+      });
     });
   }
 
