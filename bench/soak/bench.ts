@@ -79,6 +79,7 @@ export async function run(options: BenchOptions): Promise<Outcome> {
   const a = await fleet.agent("a", { env: INSPECTED });
   const b = await fleet.agent("b", { env: INSPECTED, join: a.bind });
   const churn = new Churn(fleet, [a, b], await fleet.server((_, response) => response.end("ok")));
+  await churn.prepare();
   const over = new AbortController();
   const churning = Object.entries(PAUSES_MS).map(async ([step, pauseMs]) => {
     while (!over.signal.aborted) {
@@ -103,6 +104,7 @@ export async function run(options: BenchOptions): Promise<Outcome> {
     }
   }
   const counts = Object.entries(churn.counts).map(([what, count]) => `${count} ${what}`);
+  for (const [error, count] of churn.failures) counts.push(`${count} with ${error}`);
   const notes = [counts.join(", "), "heap and buffers are those of the main thread"];
   return { rows: measurements.rows(), skipped: [], versions: {}, notes };
 }

@@ -1,7 +1,7 @@
 /** What comes and goes in a mesh under requests. Each step does one thing, and checks its result. */
 import { rmSync } from "node:fs";
 import { Agent } from "node:http";
-import { type AgentProcess, type Fleet, get } from "../../test/integration/fleet.ts";
+import { type AgentProcess, eventually, type Fleet, get } from "../../test/integration/fleet.ts";
 import { callApi } from "../harness/local-api.ts";
 import { SHAPES } from "../sizes/policies.ts";
 
@@ -13,6 +13,8 @@ const REQUESTS_AT_A_TIME = 8;
 
 export class Churn {
   readonly counts = { requests: 0, failed: 0, instances: 0, policies: 0, agents: 0 };
+  /** Failed requests, by the agent's error. */
+  readonly failures = new Map<string, number>();
   readonly #fleet: Fleet;
   readonly #agents: readonly [AgentProcess, AgentProcess];
   readonly #port: number;
@@ -24,6 +26,17 @@ export class Churn {
     this.#fleet = fleet;
     this.#agents = agents;
     this.#port = port;
+  }
+
+  /** Registers the first instances, so that no request asks for a service that never existed. */
+  async prepare(): Promise<void> {
+    while (this.counts.instances < INSTANCES_AT_A_TIME) await this.replaceInstance();
+    for (const agent of this.#agents) {
+      for (let at = 0; at < INSTANCES_AT_A_TIME; at += 1) {
+        const ask = () => get(agent, `http://${serviceOf(at)}.mesh/`);
+        await eventually(serviceOf(at), 20_000, ask, ({ status }) => status === 200);
+      }
+    }
   }
 
   /** Every other instance is a service of its own, whose name is never used again. */
@@ -66,8 +79,11 @@ export class Churn {
       const at = this.counts.requests++;
       const service = serviceOf(this.counts.instances - INSTANCES_AT_A_TIME / 2 - (next >> 1));
       const url = `http://${service}.mesh/items/${at}`;
-      const { status } = await get(this.#agentOf(at), url, {}, this.#connections);
-      if (status !== 200) this.counts.failed += 1;
+      const { status, headers } = await get(this.#agentOf(at), url, {}, this.#connections);
+      if (status === 200) return;
+      const [error = ""] = String(headers["grapevine-error"] ?? status).split(";");
+      this.counts.failed += 1;
+      this.failures.set(error, (this.failures.get(error) ?? 0) + 1);
     });
     await Promise.all(asking);
   }
