@@ -20,7 +20,7 @@ const QUICK =
   "test/{agent,cli,core,lab,node,observe,packaging,policies,telemetry,types}/**/*.test.ts";
 const TIMED = "test/integration/{faults,rolling-restart,startup}.test.ts";
 /** Timed as well, and too slow for `npm test`. */
-const FLOODS = "test/integration/{floods,greedy-clients}.test.ts";
+const SLOW_TIMED = "test/integration/{floods,greedy-clients,verdict-table}.test.ts";
 
 function timed(name: string, files: string, groupOrder: number): TestProjectConfiguration {
   return {
@@ -71,7 +71,7 @@ export default defineConfig({
         test: {
           name: "integration",
           include: ["test/integration/**/*.test.ts"],
-          exclude: [TIMED, FLOODS, REAL],
+          exclude: [TIMED, SLOW_TIMED, REAL],
           globalSetup: PACKAGED,
           // The default depends on the number of processors. data-planes.test.ts has every combination.
           env: { GRAPEVINE_DATA_THREADS: process.env["GRAPEVINE_DATA_THREADS"] ?? "0" },
@@ -112,7 +112,7 @@ export default defineConfig({
           sequence: { groupOrder: 5 },
         },
       },
-      timed("system-timed", FLOODS, 7),
+      timed("system-timed", SLOW_TIMED, 7),
       {
         test: {
           name: "compatibility",

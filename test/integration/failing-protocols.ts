@@ -11,15 +11,16 @@ import { type AgentProcess, request } from "./fleet.ts";
 
 export type Treatment = "ok" | "error" | "status" | "reset" | "hang" | "forbidden";
 
+export type Call = (treatment: Treatment, timeoutMs: number) => Promise<boolean>;
+
 export interface Protocol {
   readonly registeredAs: string;
   readonly routeKind: string;
   /** Returns the port. A broken server fails every request. */
   serve(isBroken: boolean): Promise<number>;
-  client(agent: AgentProcess, host: string): (treatment: Treatment) => Promise<boolean>;
+  client(agent: AgentProcess, host: string): Call;
 }
 
-export const PATIENCE_MS = 2_000;
 const cleanups: (() => void)[] = [];
 
 export function closeAll(): void {
@@ -55,13 +56,13 @@ const http1: Protocol = {
         else if (treatment !== "hang") response.writeHead(treatment === "error" ? 500 : 200).end();
       }),
     ),
-  client: (agent, host) => (treatment) =>
+  client: (agent, host) => (treatment, timeoutMs) =>
     request({
       ...proxyOf(agent),
       method: "POST",
       path: `http://${host}${pathOf(treatment)}`,
       agent: false,
-      signal: AbortSignal.timeout(PATIENCE_MS),
+      signal: AbortSignal.timeout(timeoutMs),
     }).then(
       (answer) => answer.status === 200,
       () => false,
@@ -88,10 +89,10 @@ const h2c: Protocol = {
   client(agent, host) {
     const session = http2.connect(`http://${agent.proxy}`).on("error", () => {});
     cleanups.push(() => session.destroy());
-    return (treatment) =>
+    return (treatment, timeoutMs) =>
       new Promise((resolve) => {
         const headers = { ":method": "POST", ":authority": host, ":path": pathOf(treatment) };
-        const stream = session.request(headers, { signal: AbortSignal.timeout(PATIENCE_MS) });
+        const stream = session.request(headers, { signal: AbortSignal.timeout(timeoutMs) });
         stream.on("response", (answer) => resolve(answer[":status"] === 200));
         stream.on("error", () => {}).on("close", () => resolve(false));
         stream.end().resume();
@@ -122,9 +123,9 @@ const grpc: Protocol = {
     const options = { "grpc.default_authority": host };
     const client = new Client(agent.proxy, credentials.createInsecure(), options);
     cleanups.push(() => client.close());
-    return (treatment) =>
+    return (treatment, timeoutMs) =>
       new Promise((resolve) => {
-        const limits = { deadline: Date.now() + PATIENCE_MS };
+        const limits = { deadline: Date.now() + timeoutMs };
         const done = (error: unknown) => resolve(error === null);
         client.makeUnaryRequest(pathOf(treatment), Buffer.from, String, "hello", limits, done);
       });
@@ -143,9 +144,9 @@ const tcp: Protocol = {
         });
       }),
     ),
-  client: (agent, host) => (treatment) =>
+  client: (agent, host) => (treatment, timeoutMs) =>
     new Promise((resolve) => {
-      const socket = net.connect({ ...proxyOf(agent), signal: AbortSignal.timeout(PATIENCE_MS) });
+      const socket = net.connect({ ...proxyOf(agent), signal: AbortSignal.timeout(timeoutMs) });
       let heard = "";
       socket.write(`CONNECT ${host}:80 HTTP/1.1\r\nHost: ${host}:80\r\n\r\n`);
       socket.once("data", (head) => {

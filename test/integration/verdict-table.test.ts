@@ -8,12 +8,11 @@ import { type ActorConnection, connect, defineActor, withOptions } from "../../i
 import type { Finding, Overview } from "../../observe/contract.ts";
 import { spawnDyingHost } from "./dying-host.ts";
 import {
+  type Call,
   closeAll,
   grpcBehindProxy,
-  PATIENCE_MS,
   PROTOCOLS,
   type Protocol,
-  type Treatment,
 } from "./failing-protocols.ts";
 import { type AgentProcess, eventually, Fleet } from "./fleet.ts";
 
@@ -21,6 +20,10 @@ const CALLS = 50;
 /** Two in five, see below. */
 const FAILING_CALLS = 20;
 const TOLERANCE = 0.02;
+/** How long a client waits for a call that is meant to time out. */
+const PATIENCE_MS = 4_000;
+/** No other call may time out: an agent cannot know that a client did not read a response in time. */
+const UNLIMITED_MS = 100_000;
 /** How two in five requests ask to be treated; the other kinds of failure come from policies. */
 const TREATMENTS = {
   error: "error",
@@ -50,7 +53,7 @@ type Cell = (typeof CELLS)[number];
 
 const fleet = new Fleet();
 const connections: ActorConnection[] = [];
-const clients = new Map<Cell, (treatment: Treatment) => Promise<boolean>>();
+const clients = new Map<Cell, Call>();
 const counted = new Map<Cell, number>();
 let dyingHost: ChildProcess | undefined;
 let front: AgentProcess;
@@ -134,9 +137,7 @@ async function startActors(cells: readonly Cell[]): Promise<void> {
   for (const [at, type] of types.entries()) {
     const cell = cells[at] as Cell;
     if (cell.failure === "reset") await startDyingHost(cell);
-    // The host's death must end the calls, not their timeout.
-    const timeoutMs = cell.failure === "reset" ? 600_000 : PATIENCE_MS;
-    clients.set(cell, (treatment) => {
+    clients.set(cell, (treatment, timeoutMs) => {
       keys += 1;
       const actor = caller.actor(type, `key-${keys}`)[withOptions]({ timeoutMs });
       return actor[treatment as "ok"]().then(
@@ -151,9 +152,10 @@ async function startActors(cells: readonly Cell[]): Promise<void> {
 async function measure(cell: Cell): Promise<number> {
   const calls: Promise<boolean>[] = [];
   for (let sent = 0; sent < CALLS; sent += 1) {
-    calls.push(
-      clients.get(cell)?.(sent % 5 < 3 ? "ok" : TREATMENTS[cell.failure]) ?? Promise.resolve(false),
-    );
+    const treatment = sent % 5 < 3 ? "ok" : TREATMENTS[cell.failure];
+    // Among TCP connections, chance picks those that hang.
+    const mayHang = treatment === "hang" || cell.name === "tcp-timeout";
+    calls.push((clients.get(cell) as Call)(treatment, mayHang ? PATIENCE_MS : UNLIMITED_MS));
     await new Promise((resolve) => setTimeout(resolve, 60));
   }
   return (await Promise.all(calls)).filter((isOk) => !isOk).length / CALLS;
