@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
-import { Fleet } from "../integration/fleet.ts";
+import { type AgentProcess, eventually, Fleet } from "../integration/fleet.ts";
 import { brokenLinks } from "../packaging/links.ts";
 import { DebianHost, obstacle } from "./debian-host.ts";
 import type { LoadReport } from "./load.ts";
@@ -27,15 +27,32 @@ if (why !== undefined) {
 
 const ARCHITECTURE = process.arch === "x64" ? "amd64" : process.arch;
 const PROXY = "127.0.0.1:15001";
+const GATEWAY = "127.0.0.1:8088";
 const WAIT_MS_MAX = 3_000;
 const SERVICE = `require("node:http")
   .createServer((request, response) => response.end("hello"))
   .listen(8080, "127.0.0.1", () => console.log("ready"))`;
+const GATEWAY_POLICIES = `
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: { name: edge }
+spec:
+  gatewayClassName: grapevine
+  listeners: [{ name: http, protocol: HTTP, port: 8088 }]
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: { name: all }
+spec:
+  parentRefs: [{ name: edge }]
+  rules: [{ backendRefs: [{ name: elsewhere, port: 80 }] }]
+`;
 
 describe.skipIf(why !== undefined)("the Debian package", () => {
   const fleet = new Fleet();
   const children: ChildProcess[] = [];
   let host: DebianHost;
+  let elsewhere: AgentProcess;
 
   beforeAll(async () => {
     const build = ["packaging/main.ts", `linux-${process.arch}`];
@@ -61,8 +78,8 @@ describe.skipIf(why !== undefined)("the Debian package", () => {
   }
 
   /** Calls the service through the host's agent, a hundred times per second, during `work`. */
-  async function whileCalling(work: () => Promise<unknown>): Promise<LoadReport> {
-    const load = await startBeside("test/system/load.ts", PROXY, "http://elsewhere.mesh/");
+  async function whileCalling(work: () => Promise<unknown>, at = PROXY): Promise<LoadReport> {
+    const load = await startBeside("test/system/load.ts", at, "http://elsewhere.mesh/");
     try {
       await work();
     } finally {
@@ -103,19 +120,11 @@ describe.skipIf(why !== undefined)("the Debian package", () => {
     const ca = (...args: readonly string[]) => fleet.command(undefined, ["ca", ...args], pass);
     await ca("init", file("ca"), "--trust-domain", "test.example");
     for (const name of ["here", "elsewhere"]) {
-      await ca(
-        "issue",
-        "--ca",
-        file("ca"),
-        "--name",
-        name,
-        "--any-service",
-        "-o",
-        file(`${name}.id`),
-      );
+      const rights = ["--any-service", "--policies", "*/*", "--gateways", "*/*"];
+      await ca("issue", "--ca", file("ca"), "--name", name, ...rights, "-o", file(`${name}.id`));
     }
     const args = ["--identity", file("elsewhere.id")];
-    const elsewhere = await fleet.agent("elsewhere", { args, within: host.within });
+    elsewhere = await fleet.agent("elsewhere", { args, within: host.within });
     await startBeside("--eval", SERVICE);
     const ports = [{ port: 8080 }];
     await fleet.api(elsewhere, "PUT", "/v1/services/default/elsewhere/_", { ports });
@@ -198,6 +207,26 @@ describe.skipIf(why !== undefined)("the Debian package", () => {
     await host.reboot();
     expect((await whileCalling(async () => {})).failures).toEqual({});
     expect(await callByName()).toContain("hello");
+  });
+
+  /** Each data thread opens a link of its own, with its first request. */
+  async function countLinks(): Promise<number> {
+    const port = Number(elsewhere.link.split(":")[1]).toString(16).toUpperCase().padStart(4, "0");
+    const sockets = await host.run("cat", "/proc/net/tcp");
+    return sockets.match(new RegExp(` 0100007F:${port} 01 `, "g"))?.length ?? 0;
+  }
+
+  it("serves its socket and a Gateway in both of two data threads", async () => {
+    writeFileSync(host.path("root/edge.yaml"), GATEWAY_POLICIES);
+    await host.run("grapevine", "policy", "apply", "-f", "/root/edge.yaml");
+    const settings = 'dataThreads: 2\nlabels: { gateway: "true" }\n';
+    appendFileSync(host.path("etc/grapevine/agent.yaml"), settings);
+    for (const listener of [PROXY, GATEWAY]) {
+      await host.run("systemctl", "restart", "grapevine");
+      expect(await countLinks()).toBe(0);
+      const bothServe = () => eventually("two links", 30_000, countLinks, (links) => links === 2);
+      expect((await whileCalling(bothServe, listener)).failures).toEqual({});
+    }
   });
 
   it("leaves nothing behind when it is purged", async () => {
