@@ -1,6 +1,6 @@
 /**
  * The beginning of a request as it was sent, kept for a retry until the response begins. Nearly all
- * requests fit into a slot of the arena; longer ones move to a buffer of their own. A request that
+ * requests fit into a slot of the arena; longer ones move to a buffer, which is reused. A request that
  * exceeds KEPT_BYTES is not retried.
  */
 import { ADDED_HEAD_BYTES_MAX, HEAD_BYTES_MAX, RETRYABLE_BODY_BYTES_MAX } from "../limits.ts";
@@ -9,6 +9,28 @@ import { copyBytes, KEPT, KEPT_SLOT_BYTES, KEPT_SLOT_COUNT, memory } from "./are
 const KEPT_BYTES = HEAD_BYTES_MAX + ADDED_HEAD_BYTES_MAX + RETRYABLE_BODY_BYTES_MAX;
 
 const free = Array.from({ length: KEPT_SLOT_COUNT }, (_, at) => KEPT + at * KEPT_SLOT_BYTES);
+
+/**
+ * Buffers of finished requests, by the logarithm of their length. With a new one for each request, V8 would run one
+ * full garbage collection after another.
+ */
+const spares = Array.from({ length: sizeClassOf(KEPT_BYTES) + 1 }, (): Uint8Array[] => []);
+/** Of each length, so that a burst of one does not crowd out the others. */
+const SPARE_BYTES_MAX = 1024 * 1024;
+
+function sizeClassOf(length: number): number {
+  return 32 - Math.clz32(length - 1);
+}
+
+function takeBuffer(length: number): Uint8Array {
+  const sizeClass = sizeClassOf(length);
+  return spares[sizeClass]?.pop() ?? new Uint8Array(1 << sizeClass);
+}
+
+function giveBuffer(bytes: Uint8Array): void {
+  const pool = spares[sizeClassOf(bytes.length)];
+  if (pool !== undefined && pool.length * bytes.length < SPARE_BYTES_MAX) pool.push(bytes);
+}
 
 export class Kept {
   /** Bytes kept so far; -1 once the request has exceeded KEPT_BYTES. */
@@ -48,9 +70,7 @@ export class Kept {
   }
 
   clear(): void {
-    if (this.#slot !== 0) free.push(this.#slot);
-    this.#slot = 0;
-    this.#own = undefined;
+    this.#release();
     this.trailers = undefined;
     this.length = 0;
   }
@@ -63,12 +83,18 @@ export class Kept {
 
   #grow(length: number): Uint8Array {
     if (this.#own !== undefined && this.#own.length >= length) return this.#own;
-    const grown = new Uint8Array(length * 2);
+    const grown = takeBuffer(length);
     if (this.#own !== undefined) grown.set(this.#own.subarray(0, this.length));
     else if (this.length > 0) grown.set(memory.subarray(this.#slot, this.#slot + this.length));
-    if (this.#slot !== 0) free.push(this.#slot);
-    this.#slot = 0;
+    this.#release();
     this.#own = grown;
     return grown;
+  }
+
+  #release(): void {
+    if (this.#slot !== 0) free.push(this.#slot);
+    if (this.#own !== undefined) giveBuffer(this.#own);
+    this.#slot = 0;
+    this.#own = undefined;
   }
 }

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { KEPT_SLOT_COUNT, memory, SCRATCH } from "../../../core/bytes/arena.ts";
 import { Kept } from "../../../core/bytes/kept.ts";
 
@@ -25,6 +25,45 @@ describe("the kept part of a request", () => {
         kept.clear();
       }),
     );
+  });
+
+  it("does not mix up requests that take turns with the same buffers", () => {
+    const step = fc.record({ of: fc.nat(2), length: fc.nat(9_000), isOver: fc.boolean() });
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
+        const all = [0, 1, 2].map(() => ({ kept: new Kept(), added: [] as Buffer[] }));
+        for (const [at, { of, length, isOver }] of steps.entries()) {
+          const { kept, added } = all[of] as (typeof all)[number];
+          if (isOver) {
+            kept.clear();
+            added.length = 0;
+          }
+          const piece = Buffer.alloc(length, at + 1);
+          added.push(piece);
+          add(kept, piece);
+        }
+        for (const { kept, added } of all) {
+          expect(written(kept).equals(Buffer.concat(added))).toBe(true);
+          kept.clear();
+        }
+      }),
+      { seed: 1 },
+    );
+  });
+
+  it("allocates no buffers for requests with bodies once it has enough", () => {
+    const all = Array.from({ length: 64 }, () => new Kept());
+    const round = () => {
+      for (const kept of all) kept.add(SCRATCH, 200);
+      for (const kept of all) kept.add(SCRATCH, 4_096);
+      for (const kept of all) kept.clear();
+    };
+    round();
+    const construct = vi.fn(Reflect.construct);
+    vi.stubGlobal("Uint8Array", new Proxy(Uint8Array, { construct }));
+    round();
+    vi.unstubAllGlobals();
+    expect(construct).not.toHaveBeenCalled();
   });
 
   it("is dropped beyond its limit", () => {
