@@ -52,6 +52,8 @@ export interface Conn {
    * only a write would tell.
    */
   checkReset(): void;
+  /** `end` follows the next write at once, so that both can leave in one packet. */
+  expectEnd?(): void;
   /** Ends this side's direction once pending data is sent. */
   end(): void;
   /** Closes the connection once pending data is sent; drops the data if the connection is not open yet. */

@@ -18,11 +18,12 @@ export function descriptorsMax(): number | undefined {
  * Whether an accepted connection has got one of the last descriptors: the system assigns the lowest one that is free.
  * Without any, threads that listen on the same port would be told again and again that a connection is waiting.
  */
-export function isLastResort(socket: Socket): boolean {
+export function isLastResort(socket: Socket | { readonly descriptor: number }): boolean {
   const max = descriptorsMax();
   const { _handle: handle } = socket as unknown as { readonly _handle?: { readonly fd?: number } };
-  if (max === undefined || handle?.fd === undefined) return false;
-  return handle.fd >= max - Math.min(RESERVED, Math.floor(max * RESERVED_SHARE));
+  const descriptor = "descriptor" in socket ? socket.descriptor : handle?.fd;
+  if (max === undefined || descriptor === undefined) return false;
+  return descriptor >= max - Math.min(RESERVED, Math.floor(max * RESERVED_SHARE));
 }
 
 function readLimit(): number {

@@ -3,7 +3,6 @@
  * other protocols are tunnelled.
  */
 
-import type { Socket } from "node:net";
 import type { MeshTarget } from "../../core/names.ts";
 import type { Requests } from "../../core/router/requests.ts";
 import type { ServiceKey, ServiceProtocol } from "../../core/types.ts";
@@ -16,6 +15,7 @@ import {
   type Listener,
   type ListenerEvent,
 } from "../../transport/http/listener.ts";
+import type { AcceptedSocket } from "../../transport/loop/bare-socket.ts";
 import type { GatewayListeners } from "./gateway-listeners.ts";
 
 /** A local port that leads to a service, kept by the agent until removed. */
@@ -45,7 +45,7 @@ export interface ServiceFront extends Pick<HttpListenerOptions, "allowedHosts" |
   /** Resolves once this agent knows the mesh; connections wait for it. */
   readonly opened: Promise<void>;
   /** True if this agent itself opened the connection. */
-  readonly isOwn: (socket: Socket) => boolean;
+  readonly isOwn: (socket: AcceptedSocket) => boolean;
   readonly view: () => MeshView;
   /** The workload that a client of the proxy identifies itself as. */
   readonly userOf: NonNullable<HttpListenerOptions["userOf"]>;

@@ -2,7 +2,7 @@
  * The sockets behind this agent's data path: its connections to local instances and to servers outside
  * the mesh.
  */
-import type { Socket } from "node:net";
+
 import { GrapevineError } from "../../core/errors.ts";
 import { Dispatcher } from "../../core/inbound/dispatcher.ts";
 import type { Entrance } from "../../core/inbound/gate.ts";
@@ -13,6 +13,7 @@ import type { AcceptStream } from "../../core/stream/carrier.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
 import type { UpstreamTarget } from "../../transport/http/dial.ts";
+import type { AcceptedSocket } from "../../transport/loop/bare-socket.ts";
 import { createNetDialer } from "../../transport/loop/net-dialer.ts";
 import { flushAtTurnEnd } from "../../transport/loop/turn-end.ts";
 import type { Maintenance } from "../registrations/maintenance.ts";
@@ -96,7 +97,7 @@ export class Upstreams {
   }
 
   /** Whether a socket that a listener accepted is the other end of a connection made here. */
-  owns(socket: Socket): boolean {
+  owns(socket: AcceptedSocket): boolean {
     return this.#dialer.owns(socket);
   }
 

@@ -218,7 +218,9 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
       if (end > at) this.#tunnel?.onBody(word, at, end);
     } else if (reply !== undefined) {
       const isCutOff = (word & FLAG_UNREAD) !== 0 && this.#hasLongRest;
-      const isWhole = reply.begin(word, at, end, this.#mayKeepAlive(reply) && !isCutOff);
+      const mayKeepAlive = this.#mayKeepAlive(reply) && !isCutOff;
+      if (!mayKeepAlive && (word & FLAG_END) !== 0 && this.#body.isDone) this.#conn.expectEnd?.();
+      const isWhole = reply.begin(word, at, end, mayKeepAlive);
       this.#onWritten(isWhole, word, end - at);
     }
   }

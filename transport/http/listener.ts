@@ -23,6 +23,8 @@ import type { TlsEnd } from "../../core/tls/client-hello.ts";
 import type { ServiceKey, ServiceProtocol } from "../../core/types.ts";
 import { formatHostPort } from "../addresses.ts";
 import { isLastResort } from "../descriptors.ts";
+import { Acceptor, SERVER_OPTIONS } from "../loop/acceptor.ts";
+import { type AcceptedSocket, asSocket } from "../loop/bare-socket.ts";
 import { acceptConn } from "../loop/net-conn.ts";
 import { flushAtTurnEnd } from "../loop/turn-end.ts";
 import { resetSocket } from "../reset-socket.ts";
@@ -77,7 +79,7 @@ export interface ListenerOptions {
   /** Connections that arrive before it resolves are held until then. By default, none are. */
   readonly opened?: Promise<void>;
   /** Whether this process itself has opened the connection, which indicates a loop. */
-  readonly isOwn?: (socket: net.Socket) => boolean;
+  readonly isOwn?: (socket: AcceptedSocket) => boolean;
   /** Hosts whose web pages may use a listener for local programs: NAME, *.DOMAIN or *. */
   readonly allowedHosts?: readonly string[];
   /** Networks whose forwarding fields are believed, as ADDRESS/BITS. */
@@ -167,7 +169,8 @@ export function createTlsListener(options: TlsListenerOptions): Promise<Replacea
     if (end === "bytes") serveBytes(socket, server, options, tcpMode);
     else serveHttp(socket, server, options);
   });
-  const server = new ListenerServer(options, false, (socket) => {
+  const server = new ListenerServer(options, false, (accepted) => {
+    const socket = asSocket(accepted);
     readServerName(socket, (name, first) => {
       const end = endFor(name);
       if (end === undefined) resetSocket(socket);
@@ -189,7 +192,7 @@ export function listenFailure(host: string, port: number, cause: Error): Grapevi
 }
 
 function serveHttp(
-  socket: net.Socket,
+  socket: AcceptedSocket,
   server: ListenerServer,
   options: ListenerOptions & { readonly mode: ListenerMode },
 ): void {
@@ -199,7 +202,7 @@ function serveHttp(
 }
 
 function serveBytes(
-  socket: net.Socket,
+  socket: AcceptedSocket,
   server: ListenerServer,
   options: ListenerOptions,
   mode: FixedMode,
@@ -216,8 +219,9 @@ class ListenerServer implements ReplaceableListener {
   readonly #isHttp: boolean;
   readonly #limits: ListenerLimits;
   /** Creates a connection for the socket and adds it. */
-  readonly #accepted: (socket: net.Socket, listener: ListenerServer) => void;
+  readonly #accepted: (socket: AcceptedSocket, listener: ListenerServer) => void;
   readonly #server: net.Server;
+  readonly #acceptor: Acceptor;
   readonly #open = new Set<ListenedConnection>();
   /** Connections that arrived before `opened` has resolved, or while it stops listening. */
   readonly #held = new Set<net.Socket>();
@@ -238,7 +242,7 @@ class ListenerServer implements ReplaceableListener {
   constructor(
     options: ListenerOptions,
     isHttp: boolean,
-    accepted: (socket: net.Socket, listener: ListenerServer) => void,
+    accepted: (socket: AcceptedSocket, listener: ListenerServer) => void,
   ) {
     this.#options = options;
     this.#isHttp = isHttp;
@@ -249,15 +253,10 @@ class ListenerServer implements ReplaceableListener {
       this.#isOpened = true;
       this.#serveHeld();
     });
-    const settings = {
-      allowHalfOpen: true,
-      noDelay: true,
-      keepAlive: true,
-      keepAliveInitialDelay: 30_000,
-      // Reading starts once the socket has its handler.
-      pauseOnConnect: true,
-    };
-    this.#server = net.createServer(settings, (socket) => this.#accept(socket));
+    const accept = (socket: AcceptedSocket) => this.#accept(socket);
+    this.#server = net.createServer(SERVER_OPTIONS, accept);
+    const isContended = options.descriptor !== undefined && options.isShared === true;
+    this.#acceptor = new Acceptor(this.#server, isContended, accept);
   }
 
   async listen(host: string, port: number): Promise<ReplaceableListener> {
@@ -296,6 +295,7 @@ class ListenerServer implements ReplaceableListener {
 
   release(): ReleasedPort {
     this.#isReleased = true;
+    this.#acceptor.stop();
     this.#stopped = Promise.resolve();
     const held = [...this.#held].filter((socket) => !socket.destroyed);
     this.#held.clear();
@@ -320,6 +320,7 @@ class ListenerServer implements ReplaceableListener {
   async close(): Promise<void> {
     this.#isDraining = true;
     this.#leave?.();
+    this.#acceptor.stop();
     if (!this.#isReleased) this.#server.close();
     for (const socket of this.#held) socket.destroy();
     for (const connection of [...this.#open]) connection.destroy();
@@ -361,39 +362,38 @@ class ListenerServer implements ReplaceableListener {
   forget(connection: ListenedConnection): void {
     this.#open.delete(connection);
     if (this.#open.size > 0) return;
-    clearInterval(this.#sweeper);
-    this.#sweeper = undefined;
     for (const resolve of this.#onEmpty.splice(0)) resolve();
   }
 
   async #stopListening(): Promise<void> {
     // Clients that were served now would connect again for their next request.
     this.#isStopping = true;
+    this.#acceptor.stop();
     if (this.#leave === undefined) await acceptLast(this.#server, this.#isRetiring);
     else this.#leave();
     this.#isStopping = false;
     this.#serveHeld();
   }
 
-  #accept(socket: net.Socket): void {
+  #accept(socket: AcceptedSocket): void {
     const { name, isOwn, guests } = this.#options;
     if (guests?.handOver(socket) === true) return;
     if (isLastResort(socket)) {
-      socket.destroy();
+      asSocket(socket).destroy();
       return;
     }
     if (isOwn?.(socket) === true) {
       const message = `${name} was dialled by its own agent: a service is registered there, or a name resolves to it`;
-      this.#turnAway(socket, "loop", new GrapevineError("loop_detected", message));
+      this.#turnAway(asSocket(socket), "loop", new GrapevineError("loop_detected", message));
       return;
     }
     if (this.#open.size + this.#held.size >= this.#limits.connectionsMax) {
       const message = `${name} has ${this.#limits.connectionsMax} connections, its limit`;
-      this.#turnAway(socket, "over_capacity", new GrapevineError("overloaded", message));
+      this.#turnAway(asSocket(socket), "over_capacity", new GrapevineError("overloaded", message));
       return;
     }
     if (this.#isOpened && !this.#isStopping) this.#accepted(socket, this);
-    else this.#hold(socket);
+    else this.#hold(asSocket(socket));
   }
 
   add(connection: ListenedConnection): void {
@@ -453,6 +453,11 @@ class ListenerServer implements ReplaceableListener {
   }
 
   #sweep(): void {
+    // Not as soon as the last connection closes: the next one may follow at once.
+    if (this.#open.size === 0) {
+      clearInterval(this.#sweeper);
+      this.#sweeper = undefined;
+    }
     const now = this.#options.requests.now();
     for (const connection of [...this.#open]) connection.onSweep(now);
   }

@@ -4,6 +4,7 @@
  * loop. The listener detects such connections, whatever name or address was dialled.
  */
 import type { Socket } from "node:net";
+import type { AcceptedSocket } from "../loop/bare-socket.ts";
 
 interface End {
   readonly address?: string | undefined;
@@ -31,7 +32,8 @@ export class LocalEnds {
   }
 
   /** Whether an accepted socket is the other end of one that was added. */
-  has(accepted: Socket): boolean {
+  has(accepted: AcceptedSocket): boolean {
+    if (this.#connected.size + this.#connecting.size === 0) return false;
     const ends = nameOf(remoteEnd(accepted), localEnd(accepted));
     if (this.#connected.has(ends)) return true;
     // The listener may see a connection one turn before its dialer does.
@@ -44,11 +46,11 @@ export class LocalEnds {
   }
 }
 
-function localEnd({ localAddress, localPort }: Socket): End {
+function localEnd({ localAddress, localPort }: AcceptedSocket): End {
   return { address: localAddress, port: localPort };
 }
 
-function remoteEnd({ remoteAddress, remotePort }: Socket): End {
+function remoteEnd({ remoteAddress, remotePort }: AcceptedSocket): End {
   return { address: remoteAddress, port: remotePort };
 }
 

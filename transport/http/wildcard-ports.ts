@@ -2,9 +2,9 @@
  * A listener on all addresses keeps every other one off its port. Listeners of the same process can
  * be its guests instead: they bind nothing, and it hands them the connections to their addresses.
  */
-import type { Socket } from "node:net";
+import type { AcceptedSocket } from "../loop/bare-socket.ts";
 
-type Accept = (socket: Socket) => void;
+type Accept = (socket: AcceptedSocket) => void;
 
 export class WildcardPorts {
   /** By "HOST PORT". */
@@ -20,7 +20,7 @@ export class WildcardPorts {
   }
 
   /** Returns whether a guest has taken the connection. */
-  handOver(socket: Socket): boolean {
+  handOver(socket: AcceptedSocket): boolean {
     if (this.#guests.size === 0) return false;
     const host = socket.localAddress?.replace(/^::ffff:/, "");
     const accept = this.#guests.get(`${host} ${socket.localPort}`);

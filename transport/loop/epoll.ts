@@ -7,6 +7,7 @@ import { performance } from "node:perf_hooks";
 import { getSystemErrorName } from "node:util";
 import { holdTime, releaseTime } from "../clock.ts";
 import type { NodeLoop } from "./node-loop.ts";
+import type { SocketCalls } from "./socket-calls.ts";
 import { EAGAIN, EVENT_ID, EVENT_MORE, EVENT_WORDS, type SystemCalls } from "./system-calls.ts";
 import { takeTurn, throwLater } from "./turn-end.ts";
 
@@ -61,6 +62,7 @@ export function systemError(syscall: "read" | "write", errno: number): Error {
 }
 
 export class Epoll {
+  readonly sockets: SocketCalls;
   readonly #calls: SystemCalls;
   readonly #descriptor: number;
   readonly #loop: NodeLoop;
@@ -73,6 +75,7 @@ export class Epoll {
 
   constructor(calls: SystemCalls, loadLoop: (epoll: number) => NodeLoop) {
     this.#calls = calls;
+    this.sockets = calls.sockets;
     this.#descriptor = calls.createEpoll();
     this.#loop = loadLoop(this.#descriptor);
     const isWatched = calls.watchReadable(this.#descriptor, this.#loop.descriptor, NODE) === 0;
@@ -93,12 +96,8 @@ export class Epoll {
     const { _handle: handle } = socket as unknown as { readonly _handle?: SocketHandle | null };
     if (!handle || !(handle.fd >= 0)) return undefined;
     const { fd: descriptor } = handle;
-    const id = this.#free.pop() ?? this.#watched.length;
-    this.#watched[id] = watched;
-    if (this.#calls.watch(this.#descriptor, descriptor, id) !== 0) {
-      this.remove(id);
-      return undefined;
-    }
+    const id = this.watch(descriptor, watched);
+    if (id === undefined) return undefined;
     handle.reading = false;
     handle.readStop();
     // A stream that has been read asks for more input as soon as this turn ends.
@@ -107,6 +106,38 @@ export class Epoll {
     // it in vain. But it must know when it can send the rest.
     if (socket.writableLength === 0) this.#calls.ignore(this.#loop.descriptor, descriptor);
     return { id, descriptor };
+  }
+
+  /** For a socket that Node does not read. Returns its id; undefined if the kernel refuses. */
+  watch(descriptor: number, watched: Watched): number | undefined {
+    const id = this.#add(watched);
+    if (this.#calls.watch(this.#descriptor, descriptor, id) === 0) return id;
+    this.remove(id);
+    return undefined;
+  }
+
+  /** Watches a listening socket in place of Node's event loop. Returns its id; undefined if the kernel refuses. */
+  takeOverListener(descriptor: number, watched: Watched): number | undefined {
+    const id = this.#add(watched);
+    if (this.#calls.watchReadable(this.#descriptor, descriptor, id) !== 0) {
+      this.remove(id);
+      return undefined;
+    }
+    this.#calls.ignore(this.#loop.descriptor, descriptor);
+    return id;
+  }
+
+  giveBackListener(descriptor: number, id: number): void {
+    // Closing would not do this while the service manager or another thread has the socket, too.
+    this.#calls.forget(this.#descriptor, descriptor);
+    this.remove(id);
+    this.#calls.restore(this.#loop.descriptor, descriptor);
+  }
+
+  #add(watched: Watched): number {
+    const id = this.#free.pop() ?? this.#watched.length;
+    this.#watched[id] = watched;
+    return id;
   }
 
   /** The kernel forgets a socket when it is closed; an event may be on its way. */
@@ -126,8 +157,8 @@ export class Epoll {
   }
 
   /** Writes from the arena. Returns how many bytes the kernel has accepted, and -1 on an error. */
-  write(descriptor: number, at: number, length: number): number {
-    const sent = this.#calls.write(descriptor, at, length);
+  write(descriptor: number, at: number, length: number, isMoreDue = false): number {
+    const sent = this.#calls.write(descriptor, at, length, isMoreDue);
     return sent < 0 && this.errno === 0 ? 0 : sent;
   }
 

@@ -3,7 +3,8 @@
  * directly into the arena, each message is one write, and requests add no listeners.
  *
  * Where epoll is used, `net` still opens and closes the socket, and sends what the kernel does not
- * accept at once. Everything else passes through the descriptor.
+ * accept at once. Everything else passes through the descriptor. A client's connection may begin as
+ * a BareSocket, and involves `net` only once output has to wait, or something fails.
  */
 import net from "node:net";
 import { TLSSocket } from "node:tls";
@@ -12,6 +13,7 @@ import { ByteQueue } from "../../core/bytes/byte-queue.ts";
 import type { Conn, ConnHandler, SocketError } from "../../core/sockets.ts";
 import { BODY_FRAME_BYTES } from "../../core/stream/stream.ts";
 import { resetSocket } from "../reset-socket.ts";
+import { type AcceptedSocket, asSocket, BareSocket } from "./bare-socket.ts";
 import { type Epoll, epollInUse, inputError, systemError, type Watched } from "./epoll.ts";
 import { interceptWriteErrors, writeByNode } from "./node-writes.ts";
 import { Rest } from "./rest.ts";
@@ -65,10 +67,17 @@ export function dialConn(
  * Takes over a socket that a server has accepted with `pauseOnConnect`; `first` was already read from
  * it.
  */
-export function acceptConn(socket: net.Socket, handler: ConnHandler, first?: Uint8Array): Conn {
+export function acceptConn(
+  accepted: AcceptedSocket,
+  handler: ConnHandler,
+  first?: Uint8Array,
+): Conn {
   const conn = new NetConn(handler);
-  if (conn.watch(socket)) conn.use(socket);
-  else conn.use(readingSocket(socket, conn.reading()) ?? conn.fallBack(socket));
+  if (!(accepted instanceof BareSocket && conn.useBare(accepted))) {
+    const socket = asSocket(accepted);
+    if (conn.watch(socket)) conn.use(socket);
+    else conn.use(readingSocket(socket, conn.reading()) ?? conn.fallBack(socket));
+  }
   if (first !== undefined) conn.putBack(first);
   return conn;
 }
@@ -91,6 +100,10 @@ function readingSocket(socket: net.Socket, onread: net.OnReadOpts): net.Socket |
   return taken;
 }
 
+function nameOf(address: string, port: number | undefined): string {
+  return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+}
+
 const CONN = Symbol("conn");
 type UsedSocket = net.Socket & { [CONN]: NetConn };
 
@@ -98,7 +111,9 @@ class NetConn implements Conn, Watched {
   isClosed = false;
   queuedBytes = 0;
   readonly #handler: ConnHandler;
+  /** At most one of the two is set. */
   #socket: net.Socket | undefined;
+  #bare: BareSocket | undefined;
   /** Do not change, and are read for each request. */
   #address: string | undefined;
   #remote: string | undefined;
@@ -111,6 +126,8 @@ class NetConn implements Conn, Watched {
   /** The peer has ended its direction; `onEnd` follows once all previous input was delivered. */
   #hasEnd = false;
   #isEndTold = false;
+  #isTellingEnd = false;
+  #isEndExpected = false;
   #isEnding = false;
   /** With epoll: the descriptor, and what epoll knows it by. */
   #epoll: Epoll | undefined;
@@ -143,11 +160,7 @@ class NetConn implements Conn, Watched {
   }
 
   get remote(): string {
-    if (this.#remote === undefined) {
-      const { address } = this;
-      const port = this.#socket?.remotePort;
-      this.#remote = address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
-    }
+    this.#remote ??= nameOf(this.address, this.#socket?.remotePort);
     return this.#remote;
   }
 
@@ -187,6 +200,34 @@ class NetConn implements Conn, Watched {
     for (const [event, listener] of NetConn.#listeners) socket.on(event, listener);
   }
 
+  /** Returns whether epoll can watch it. */
+  useBare(bare: BareSocket): boolean {
+    const id = bare.epoll.watch(bare.descriptor, this);
+    if (id === undefined) return false;
+    this.#bare = bare;
+    this.#epoll = bare.epoll;
+    this.#descriptor = bare.descriptor;
+    this.#watchId = id;
+    this.#address = bare.remoteAddress;
+    this.#remote = nameOf(bare.remoteAddress, bare.remotePort);
+    return true;
+  }
+
+  /** Creates Node's socket if the connection is bare. */
+  #needSocket(): net.Socket | undefined {
+    const bare = this.#bare;
+    this.#bare = undefined;
+    if (bare !== undefined) this.use(bare.toSocket());
+    return this.#socket;
+  }
+
+  #closeBare(how: "close" | "reset"): void {
+    if (this.#bare === undefined) return;
+    this.#bare[how]();
+    this.#bare = undefined;
+    this.#epoll?.remove(this.#watchId);
+  }
+
   /** Before Node's first write. With epoll, most connections never have one. */
   #intercept(socket: net.Socket): net.Socket {
     if (this.#isIntercepted || socket instanceof TLSSocket) return socket;
@@ -210,11 +251,16 @@ class NetConn implements Conn, Watched {
   onReadable(mayHaveMore: boolean): void {
     this.#isReadable = true;
     this.#mayHaveMore ||= mayHaveMore;
-    if (!this.#isReady) this.#read();
+    if (this.#isReady) return;
+    this.#read();
+    if (!this.#hasEnd || this.#isEndTold) return;
+    // Otherwise Node's event loop would take a turn for each client that leaves.
+    if (this.#bare !== undefined && this.#rest.length === 0) this.#tellEnd();
+    else this.showAgain();
   }
 
   abort(): void {
-    this.#socket?.destroy(inputError());
+    this.#needSocket()?.destroy(inputError());
   }
 
   fallBack(socket: net.Socket): net.Socket {
@@ -250,18 +296,19 @@ class NetConn implements Conn, Watched {
   }
 
   write(at: number, length: number): void {
-    const socket = this.#socket;
-    if (this.isClosed || socket === undefined || length === 0) return;
-    if (this.#writeError !== undefined) return;
+    if (this.isClosed || length === 0 || this.#writeError !== undefined) return;
     if (this.#backlog === undefined && this.#isDripping(length)) flushAtTurnEnd(this.#holdBack());
-    if (this.#backlog !== undefined) this.#backlog.add(at, at + length);
+    const sent = this.#backlog === undefined ? this.#writeDirectly(at, length) : 0;
+    if (sent === length) return;
+    const error = sent < 0 ? systemError("write", this.#epoll?.errno ?? 0) : undefined;
+    const socket = this.#needSocket();
+    if (socket === undefined) return;
+    if (error !== undefined) this.#onUnsent(error);
+    else if (this.#backlog !== undefined) this.#backlog.add(at, at + length);
     else {
-      const sent = this.#writeDirectly(socket, at, length);
-      if (sent === length) return;
       // Node would keep several objects for each write that waits.
       const onSent = socket.writableLength > 0 ? this.#holdBack() : undefined;
-      if (sent < 0) this.#onUnsent(systemError("write", this.#epoll?.errno ?? 0));
-      else writeByNode(this.#intercept(socket), at + sent, length - sent, onSent);
+      writeByNode(this.#intercept(socket), at + sent, length - sent, onSent);
     }
     const queued = socket.writableLength + (this.#backlog?.length ?? 0);
     // Below the mark, "drain" does not follow. Nobody has to wait for a peer that accepts nothing any more.
@@ -270,7 +317,7 @@ class NetConn implements Conn, Watched {
   }
 
   checkReset(): void {
-    const socket = this.#socket;
+    const socket = this.#needSocket();
     // Output that waits fails by itself.
     if (this.isClosed || socket?.writable !== true || socket.writableLength > 0) return;
     if (this.#writeError === undefined) this.#intercept(socket).write(NO_BYTES);
@@ -311,10 +358,20 @@ class NetConn implements Conn, Watched {
   }
 
   /** Returns how many bytes the kernel has accepted, and -1 on an error. */
-  #writeDirectly(socket: net.Socket, at: number, length: number): number {
-    // The descriptor of a closed socket may already belong to another one.
-    if (this.#epoll === undefined || socket.destroyed || socket.writableLength > 0) return 0;
-    return this.#isEnding ? 0 : this.#epoll.write(this.#descriptor, at, length);
+  #writeDirectly(at: number, length: number): number {
+    if (this.#epoll === undefined || this.#isEnding || !this.#hasDescriptor) return 0;
+    const isWaiting = this.#socket !== undefined && this.#socket.writableLength > 0;
+    return isWaiting ? 0 : this.#epoll.write(this.#descriptor, at, length, this.#isEndExpected);
+  }
+
+  /** The descriptor of a closed socket may already belong to another one. */
+  get #hasDescriptor(): boolean {
+    return this.#bare !== undefined || this.#socket?.destroyed === false;
+  }
+
+  expectEnd(): void {
+    // Node's sockets send their end only in a later turn.
+    this.#isEndExpected = this.#bare !== undefined;
   }
 
   end(): void {
@@ -322,6 +379,9 @@ class NetConn implements Conn, Watched {
     this.#isEnding = true;
     this.#sendBacklog();
     this.#socket?.end();
+    this.#bare?.shutDown();
+    // Both directions are over, but the handler must not hear of it during its own call.
+    if (this.#bare !== undefined && this.#isEndTold && !this.#isTellingEnd) this.showAgain();
     // From now on, callers ask whether closing would lose anything.
     if (this.#writeError === undefined) this.queuedBytes = this.#socket?.writableLength ?? 0;
   }
@@ -330,6 +390,7 @@ class NetConn implements Conn, Watched {
     if (this.isClosed) return;
     this.#sendBacklog();
     this.#forget();
+    this.#closeBare("close");
     const socket = this.#socket;
     if (socket === undefined) return;
     // Nobody waits for what a connection was to send that is closed before it opened.
@@ -347,6 +408,7 @@ class NetConn implements Conn, Watched {
     if (this.isClosed) return;
     this.#sendBacklog();
     this.#forget();
+    this.#closeBare("reset");
     if (this.#socket?.connecting === true) this.#socket.destroy();
     else if (this.#socket !== undefined) resetSocket(this.#socket);
   }
@@ -373,6 +435,7 @@ class NetConn implements Conn, Watched {
 
   show(): void {
     this.#isReady = false;
+    if (this.#bare !== undefined) this.#closeIfOver();
     if (this.isClosed || this.#isPaused) return;
     if (this.#rest.length > 0) this.#input(0);
     if (this.isClosed || this.#isPaused) return;
@@ -380,17 +443,22 @@ class NetConn implements Conn, Watched {
     if (this.#epoll !== undefined) this.#read();
     else if (this.#isStopped) this.#socket?.resume();
     this.#isStopped = false;
+    this.#tellEnd();
+  }
+
+  #tellEnd(): void {
     if (!this.#hasEnd || this.#isEndTold || this.isClosed || this.#isPaused) return;
-    this.#isEndTold = true;
+    this.#isEndTold = this.#isTellingEnd = true;
     // The kernel reports a reset once. If a write got it, the input seems to end in the regular way.
     if (this.#writeError?.code !== "ECONNRESET") this.#handler.onEnd(this.#writeError);
+    this.#isTellingEnd = false;
     this.#closeIfOver();
   }
 
   /** Reads once, so that others get their turn; what is left follows in a later one. */
   #read(): void {
     if (!this.#isReadable || this.#isPaused || this.isClosed) return;
-    if (this.#epoll === undefined || this.#socket?.destroyed !== false) return;
+    if (this.#epoll === undefined || !this.#hasDescriptor) return;
     const at = READ + this.#rest.length;
     const length = this.#epoll.read(this.#descriptor, at, SOCKET_READ_BYTES);
     this.#isReadable = length === SOCKET_READ_BYTES || (length > 0 && this.#mayHaveMore);
@@ -400,16 +468,17 @@ class NetConn implements Conn, Watched {
   }
 
   #onNoInput(length: number, errno: number): void {
-    if (length === 0) {
-      this.#hasEnd = true;
-      this.showAgain();
-    } else if (errno !== 0) {
-      this.#socket?.destroy(this.#writeError ?? systemError("read", errno));
-    }
+    if (length === 0) this.#hasEnd = true;
+    else if (errno !== 0)
+      this.#needSocket()?.destroy(this.#writeError ?? systemError("read", errno));
   }
 
   /** Node does not see the peer's end, and so cannot tell that both directions are over. */
   #closeIfOver(): void {
+    if (this.#isEndTold && this.#bare?.isShutDown === true) {
+      this.#closeBare("close");
+      this.#onGone(undefined);
+    }
     if (this.#writeError !== undefined && this.#isEndTold) this.#socket?.destroy(this.#writeError);
     if (this.#epoll !== undefined && this.#isEndTold && this.#socket?.writableFinished === true) {
       this.#socket.destroy();
@@ -450,7 +519,7 @@ class NetConn implements Conn, Watched {
     if (this.isClosed) return;
     this.#rest.keep(used, end);
     if (end - used + SOCKET_READ_BYTES > READ_BYTES) {
-      this.#socket?.destroy(new Error("the peer sent more than can be buffered"));
+      this.#needSocket()?.destroy(new Error("the peer sent more than can be buffered"));
     }
   }
 }

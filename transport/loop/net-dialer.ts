@@ -5,11 +5,12 @@ import type { Dialer } from "../../core/sockets.ts";
 import { ATTEMPT_EVENT } from "../http/address-race.ts";
 import { dial, SYSTEM_NETWORK, targetKey, targetName, type UpstreamTarget } from "../http/dial.ts";
 import { LocalEnds } from "../http/local-ends.ts";
+import type { AcceptedSocket } from "./bare-socket.ts";
 import { dialConn } from "./net-conn.ts";
 
 export interface NetDialer extends Dialer<UpstreamTarget> {
   /** Whether a socket that a listener accepted is the other end of one of these connections. */
-  owns(accepted: Socket): boolean;
+  owns(accepted: AcceptedSocket): boolean;
 }
 
 const KEEP_ALIVE_PROBE_MS = 30_000;

@@ -4,6 +4,7 @@
  * functions are exported by the node binary; builds without them keep Node's sockets.
  */
 import { type Find, loadKoffi } from "../koffi.ts";
+import { onThreadEnd } from "./thread-end.ts";
 
 export interface NodeLoop {
   /** Readable while the loop has events to handle. */
@@ -53,17 +54,10 @@ export function loadNodeLoop(descriptor: number): NodeLoop {
   const idle = create(loop, UV_IDLE, "uv_idle_init");
   /** Idle handles need a callback. This function has no effect. */
   const nothing = addressOf(0, "uv_is_active");
-  const atExit = find(
-    "_ZN4node25AddEnvironmentCleanupHookEPN2v87IsolateEPFvPvES3_",
-    "void",
-    "uint64_t",
-    "uint64_t",
-    "uint64_t",
-  );
   // They run in reverse order.
-  atExit(isolate, addressOf(0, "close"), descriptor);
-  atExit(isolate, addressOf(0, "uv_idle_stop"), idle);
-  atExit(isolate, addressOf(0, "uv_prepare_stop"), prepare);
+  onThreadEnd("close").add(descriptor);
+  onThreadEnd("uv_idle_stop").add(idle);
+  onThreadEnd("uv_prepare_stop").add(prepare);
   let isStopped = false;
   return {
     descriptor: find("uv_backend_fd", "int", "uint64_t")(loop),

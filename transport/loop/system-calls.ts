@@ -3,12 +3,14 @@
  */
 import { buffer } from "../../core/bytes/arena.ts";
 import { loadKoffi } from "../koffi.ts";
+import { loadSocketCalls, type SocketCalls } from "./socket-calls.ts";
 
 /** Functions return -1 on failure; `errno` then tells why. */
 export interface SystemCalls {
   /** `at`: an offset into the arena. */
   read(descriptor: number, at: number, length: number): number;
-  write(descriptor: number, at: number, length: number): number;
+  /** `isMoreDue`: the kernel waits up to 200 ms for more output, or the end, to fill the last packet. */
+  write(descriptor: number, at: number, length: number, isMoreDue: boolean): number;
   errno(): number;
   /** Returns the descriptor of a new epoll instance. */
   createEpoll(): number;
@@ -16,6 +18,10 @@ export interface SystemCalls {
   watch(epoll: number, descriptor: number, id: number): number;
   /** Reports nothing but errors of a socket any more. */
   ignore(epoll: number, descriptor: number): number;
+  /** Undoes `ignore` for a listening socket. */
+  restore(epoll: number, descriptor: number): number;
+  /** Reports nothing of a descriptor any more. */
+  forget(epoll: number, descriptor: number): number;
   /** Reports again and again that a descriptor is readable. */
   watchReadable(epoll: number, descriptor: number, id: number): number;
   /**
@@ -24,6 +30,7 @@ export interface SystemCalls {
    */
   wait(epoll: number, timeoutMs: number): number;
   readonly events: Int32Array;
+  readonly sockets: SocketCalls;
 }
 
 /** An epoll_event has 32 bits of flags and 64 of data. Only x86 packs it; others align the data. */
@@ -42,9 +49,11 @@ const EPOLLET = 1 << 31;
 export const EVENT_MORE = EPOLLPRI | EPOLLERR | EPOLLHUP | EPOLLRDHUP;
 export const EAGAIN = 11;
 
+const MSG_MORE = 0x8000;
 const EVENTS_MAX = 256;
 const EPOLL_CLOEXEC = 0o2000000;
 const EPOLL_CTL_ADD = 1;
+const EPOLL_CTL_DEL = 2;
 const EPOLL_CTL_MOD = 3;
 
 /** Throws if the package or a function is missing. */
@@ -69,15 +78,19 @@ export function loadSystemCalls(): SystemCalls {
   };
   return {
     read: (descriptor, at, length) => read(descriptor, arena + at, length, 0),
-    write: (descriptor, at, length) => write(descriptor, arena + at, length, 0),
+    write: (descriptor, at, length, isMoreDue) =>
+      write(descriptor, arena + at, length, isMoreDue ? MSG_MORE : 0),
     errno: () => koffi.errno(),
     createEpoll: () => create(EPOLL_CLOEXEC),
     watch: (epoll, descriptor, id) =>
       set(epoll, EPOLL_CTL_ADD, descriptor, EPOLLIN | EPOLLPRI | EPOLLRDHUP | EPOLLET, id),
     // libuv finds its sockets by their descriptors.
     ignore: (epoll, descriptor) => set(epoll, EPOLL_CTL_MOD, descriptor, 0, descriptor),
+    restore: (epoll, descriptor) => set(epoll, EPOLL_CTL_MOD, descriptor, EPOLLIN, descriptor),
+    forget: (epoll, descriptor) => set(epoll, EPOLL_CTL_DEL, descriptor, 0, 0),
     watchReadable: (epoll, descriptor, id) => set(epoll, EPOLL_CTL_ADD, descriptor, EPOLLIN, id),
     wait: (epoll, timeoutMs) => wait(epoll, eventsAt, EVENTS_MAX, timeoutMs),
     events,
+    sockets: loadSocketCalls(),
   };
 }

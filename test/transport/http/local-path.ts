@@ -1,6 +1,5 @@
 /** The data path between the listeners and the targets of a rig: requests, loopback, connection pools. */
 
-import type { Socket } from "node:net";
 import { GrapevineError } from "../../../core/errors.ts";
 import type { BodyReader } from "../../../core/http/body.ts";
 import { Dispatcher } from "../../../core/inbound/dispatcher.ts";
@@ -17,6 +16,7 @@ import type { LocalInstance, MeshView } from "../../../core/view.ts";
 import { SystemClock } from "../../../transport/clock.ts";
 import { systemRandom } from "../../../transport/entropy.ts";
 import type { UpstreamTarget } from "../../../transport/http/dial.ts";
+import type { AcceptedSocket } from "../../../transport/loop/bare-socket.ts";
 import { createNetDialer, type NetDialer } from "../../../transport/loop/net-dialer.ts";
 import { lonePolicies } from "../../core/link/lone-attempts.ts";
 import { NO_ROUTES } from "../../core/router/fakes.ts";
@@ -93,7 +93,7 @@ export class LocalPath {
     });
   }
 
-  owns(socket: Socket): boolean {
+  owns(socket: AcceptedSocket): boolean {
     return this.#dialer.owns(socket);
   }
 

@@ -10,6 +10,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isMainThread, parentPort, Worker } from "node:worker_threads";
 import type { Conn } from "../../../core/sockets.ts";
+import { Acceptor, SERVER_OPTIONS } from "../../../transport/loop/acceptor.ts";
+import type { AcceptedSocket } from "../../../transport/loop/bare-socket.ts";
 import { openDataLoop } from "../../../transport/loop/data-loop.ts";
 import { acceptConn } from "../../../transport/loop/net-conn.ts";
 
@@ -20,12 +22,13 @@ const SMALL_HEAP = { maxOldGenerationSizeMb: 30, maxYoungGenerationSizeMb: 4 };
 
 if (isMainThread) {
   let answers = 0;
-  const before = countEpolls();
+  const before = countDescriptors();
   for (let thread = 0; thread < THREADS; thread += 1) answers += await endThread(thread % 2 === 0);
-  process.stdout.write(JSON.stringify({ answers, leaked: countEpolls() - before }));
+  const leaked = countDescriptors() - before;
+  process.stdout.write(JSON.stringify({ answers, leaked }));
 } else await serve();
 
-function countEpolls(): number {
+function countDescriptors(): number {
   const links = readdirSync("/proc/self/fd").map((fd) => {
     try {
       return readlinkSync(`/proc/self/fd/${fd}`);
@@ -33,7 +36,7 @@ function countEpolls(): number {
       return "";
     }
   });
-  return links.filter((link) => link.includes("eventpoll")).length;
+  return links.filter((link) => /eventpoll|socket/.test(link)).length;
 }
 
 async function endThread(isExhausted: boolean): Promise<number> {
@@ -41,7 +44,7 @@ async function endThread(isExhausted: boolean): Promise<number> {
   worker.on("error", () => {});
   const [port] = (await once(worker, "message")) as [number];
   let answers = 0;
-  const clients = Array.from({ length: CLIENTS }, () => {
+  const connect = () => {
     const client = net.connect(port, "127.0.0.1").on("error", () => {});
     client.on("data", () => {
       answers += 1;
@@ -49,7 +52,11 @@ async function endThread(isExhausted: boolean): Promise<number> {
     });
     client.write("first");
     return client;
-  });
+  };
+  // Node accepts only the first.
+  const first = connect();
+  await once(first, "data");
+  const clients = [first, ...Array.from({ length: CLIENTS - 1 }, connect)];
   await pause(BUSY_MS);
   // The function `once` would reject with the thread's error.
   const exit = new Promise((resolve) => worker.once("exit", resolve));
@@ -62,7 +69,7 @@ async function endThread(isExhausted: boolean): Promise<number> {
 
 async function serve(): Promise<void> {
   await openDataLoop("epoll");
-  const server = net.createServer({ allowHalfOpen: true, pauseOnConnect: true }, (socket) => {
+  const echo = (socket: AcceptedSocket) => {
     const conn: Conn = acceptConn(socket, {
       onConnect: () => {},
       onData: (at, stop) => {
@@ -73,7 +80,9 @@ async function serve(): Promise<void> {
       onDrain: () => {},
       onClose: () => {},
     });
-  });
+  };
+  const server = net.createServer(SERVER_OPTIONS, echo);
+  new Acceptor(server, false, echo);
   server.listen(0, "127.0.0.1", () => {
     parentPort?.postMessage((server.address() as net.AddressInfo).port);
   });

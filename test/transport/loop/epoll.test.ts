@@ -35,6 +35,8 @@ class Rig {
       createEpoll: () => 9,
       watch,
       ignore: () => 0,
+      restore: () => 0,
+      forget: () => 0,
       watchReadable: watch,
       wait: (_epoll, timeoutMs) => {
         this.log.push(`waits ${timeoutMs}`);
@@ -45,6 +47,7 @@ class Rig {
         return readable.length;
       },
       events,
+      sockets: undefined as never,
     };
     const loop: NodeLoop = {
       descriptor: NODE_LOOP,
