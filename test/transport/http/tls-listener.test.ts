@@ -227,7 +227,8 @@ it("serves clients whose certificate fails an optional check", async () => {
 });
 
 it("leaves its port to a successor that checks clients differently", async () => {
-  await rig.serveRaw("db", greet, "tcp");
+  // A tunnel drains only when both of its directions have ended.
+  await rig.serveRaw("db", (socket) => greet(socket).on("end", () => socket.end()), "tcp");
   const first = await listen("db");
   const opened = connect({ port, servername: "db.example.org", rejectUnauthorized: false });
   await new Promise((resolve) => opened.once("secureConnect", resolve));
