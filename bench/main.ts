@@ -24,6 +24,7 @@ const BENCHES: Readonly<Record<string, () => Promise<Bench>>> = {
   routes: () => import("./routes/bench.ts"),
   parsing: () => import("./parsing/bench.ts"),
   tcp: () => import("./tcp/bench.ts"),
+  idle: () => import("./idle/bench.ts"),
   probes: () => import("./probes/bench.ts"),
   rpc: () => import("./rpc/bench.ts"),
   actors: () => import("./actors/bench.ts"),

@@ -213,7 +213,7 @@ export class DataNode<Instance extends LocalInstance> {
   #createAdmission({ shared }: DataNodeOptions<Instance>): Admission {
     return new Admission(
       (service, parent) => this.#serviceSettings.find(service, parent).admission,
-      shared && ((service, id) => this.inFlight.at(service, id)),
+      shared,
     );
   }
 

@@ -11,6 +11,7 @@ import type {
   InboundRequest,
   ServedAttempt,
 } from "../core/inbound/inbound-policy.ts";
+import type { SharedNumbers, ThreadCount } from "../core/rate/shared-numbers.ts";
 import type { AdmissionSettings } from "../core/router/service-settings.ts";
 import type { Millis, ServiceKey } from "../core/types.ts";
 import { ConcurrencyLimit, type LimitState } from "./concurrency-limit.ts";
@@ -35,21 +36,33 @@ export interface AdmissionSnapshot {
 class InstanceLoad {
   readonly limit = new ConcurrencyLimit();
   refused = 0;
+  /** The requests that wait for their responses in all threads; only kept once a setting limits them. */
+  waiting: ThreadCount | undefined;
+
+  begin(): void {
+    this.limit.begin();
+    this.waiting?.set(this.limit.inFlight);
+  }
+
+  end(latencyMs: number | undefined, isGivenUp: boolean, now: Millis): void {
+    this.limit.end(latencyMs, isGivenUp, now);
+    this.waiting?.set(this.limit.inFlight);
+  }
 }
 
 export class Admission implements InboundPolicy {
   readonly #settingsOf: (service: ServiceKey, parent?: ServiceKey) => AdmissionSettings;
-  readonly #inFlightAt: ((service: ServiceKey, instance: string) => number) | undefined;
+  readonly #shared: SharedNumbers | undefined;
   readonly #loads = new Map<ServiceKey, Map<string, InstanceLoad>>();
   #count = 0;
 
-  /** `inFlightAt`: counts the requests at an instance if other threads send some there as well. */
+  /** `shared`: set if other threads send requests to the instances as well. */
   constructor(
     settingsOf: (service: ServiceKey, parent?: ServiceKey) => AdmissionSettings,
-    inFlightAt?: (service: ServiceKey, instance: string) => number,
+    shared?: SharedNumbers,
   ) {
     this.#settingsOf = settingsOf;
-    this.#inFlightAt = inFlightAt;
+    this.#shared = shared;
   }
 
   selects(service: ServiceKey): boolean {
@@ -68,11 +81,15 @@ export class Admission implements InboundPolicy {
     const { limit } = load;
     limit.mayCut = settings.mode === "auto";
     const share = settings.isSheddable?.(head.field) ? SHEDDABLE_SHARE : 1;
+    const isBounded = settings.concurrentMax < Number.POSITIVE_INFINITY;
+    if (isBounded && load.waiting === undefined) {
+      load.waiting = this.#shared?.count(`admitted to ${service}/${instance}`);
+      load.waiting?.set(limit.inFlight);
+    }
     const isFull =
-      settings.concurrentMax < Number.POSITIVE_INFINITY &&
-      (this.#inFlightAt?.(service, instance) ?? limit.inFlight) >= settings.concurrentMax * share;
+      isBounded && (load.waiting?.sum() ?? limit.inFlight) >= settings.concurrentMax * share;
     if (!isFull && limit.admits(share, now)) {
-      limit.begin();
+      load.begin();
       return undefined;
     }
     load.refused += 1;
@@ -81,18 +98,23 @@ export class Admission implements InboundPolicy {
     return new GrapevineError("overloaded", `${what}: it can work on ${most} requests at a time`);
   }
 
-  onAnswered({ service, instance, kind, startedAt, status }: ServedAttempt, now: Millis): void {
-    if (kind !== "http") return;
+  onStreaming({ service, instance, kind }: ServedAttempt, now: Millis): void {
+    if (kind === "http") this.#find(service, instance)?.end(undefined, false, now);
+  }
+
+  onAnswered(attempt: ServedAttempt, now: Millis): void {
+    const { service, instance, kind, startedAt, status } = attempt;
+    if (kind !== "http" || attempt.isStreaming === true) return;
     const isSuccess = status < 400;
-    this.#find(service, instance)?.limit.end(isSuccess ? now - startedAt : undefined, false, now);
+    this.#find(service, instance)?.end(isSuccess ? now - startedAt : undefined, false, now);
   }
 
   onEnd(attempt: ServedAttempt, now: Millis): void {
     const { service, instance, kind, startedAt, status, error } = attempt;
-    if (kind !== "http" || status !== 0) return;
+    if (kind !== "http" || status !== 0 || attempt.isStreaming === true) return;
     const isGivenUp = error?.short === "canceled";
     const waitedMs = isGivenUp ? now - startedAt : undefined;
-    this.#find(service, instance)?.limit.end(waitedMs, isGivenUp, now);
+    this.#find(service, instance)?.end(waitedMs, isGivenUp, now);
   }
 
   snapshot(): readonly AdmissionSnapshot[] {

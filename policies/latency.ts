@@ -51,6 +51,7 @@ const MEAN_SHARE = 0.05;
 const MEAN_MEMORY_MS = 60_000;
 
 export class PeakEwma implements LatencyEstimate {
+  idle = 0;
   readonly #config: LatencyConfig;
   readonly #tail: TailLatency;
   #estimateMs = 0;

@@ -36,6 +36,7 @@ const BREAKER: Breaker = {
   dispose() {},
 };
 const LATENCY: LatencyEstimate = {
+  idle: 0,
   inFlight: 0,
   start() {},
   heard() {},

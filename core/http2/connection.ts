@@ -49,6 +49,10 @@ const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024;
 const WINDOW_BYTES_MAX = 0x7fff_ffff;
 /** Concurrent requests on one connection. */
 export const STREAMS_MAX = 256;
+/** Idle streams that a client may have on it besides. */
+const IDLE_PER_CONNECTION_MAX = 16_384;
+/** The limit that a client is told changes in steps of this size. */
+const IDLE_STEP = 32;
 /** A compressed header block. Most of one that exceeds HEAD_BYTES_MAX is read and dropped. */
 const BLOCK_BYTES_MAX = 4 * HEAD_BYTES_MAX;
 /** With less than this left, new requests should use another connection. */
@@ -102,6 +106,7 @@ export class Http2Connection {
   #window = STREAM_WINDOW_BYTES;
   #streamWindow = STREAM_WINDOW_BYTES;
   #peerStreamsMax = STREAMS_MAX;
+  #ownStreamsMax = STREAMS_MAX;
   /** Received on all streams since the connection's window was last refilled. */
   #receivedBytes = 0;
   /** Streams that the client has reset by the time their request is read. */
@@ -178,6 +183,19 @@ export class Http2Connection {
     const own = isServer ? [SETTING.streamsMax, STREAMS_MAX] : [SETTING.push, 0];
     this.#writer.settings([...own, SETTING.headerListBytesMax, HEAD_BYTES_MAX]);
     this.#writer.window(0, CONNECTION_WINDOW_BYTES - STREAM_WINDOW_BYTES);
+  }
+
+  /** Lets the client open as many further streams as it has idle ones. Called periodically. */
+  makeRoomForIdle(): void {
+    if (this.#isOver || (this.size < IDLE_STEP && this.#ownStreamsMax === STREAMS_MAX)) return;
+    let idle = 0;
+    this.#streams.each(({ isIdle }) => {
+      if (isIdle) idle += 1;
+    });
+    const streamsMax = STREAMS_MAX + Math.min(idle - (idle % IDLE_STEP), IDLE_PER_CONNECTION_MAX);
+    if (streamsMax === this.#ownStreamsMax) return;
+    this.#ownStreamsMax = streamsMax;
+    this.#writer.settings([SETTING.streamsMax, streamsMax]);
   }
 
   open(handler: StreamHandler): Http2Stream {
@@ -534,7 +552,7 @@ export class Http2Connection {
       this.#pauseFor(this.#budget.takeDelayed(this.#options.now()));
       return;
     }
-    if (this.#hasLeft || this.#streams.size >= STREAMS_MAX) {
+    if (this.#hasLeft || this.#streams.size >= this.#ownStreamsMax) {
       this.#ended.addReset(id);
       this.#turnDown(id, CODE.refusedStream);
       return;

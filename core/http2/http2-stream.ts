@@ -24,6 +24,8 @@ export class Http2Stream {
   /** Bytes that were forwarded but not yet returned to the peer's window. */
   owedBytes = 0;
   isWaiting = false;
+  /** It does not count towards the limit on concurrent requests. */
+  isIdle = false;
   /** Orders the streams that wait. */
   lastTurn = 0;
   /** When the client has opened it. */

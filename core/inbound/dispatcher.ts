@@ -26,11 +26,12 @@ import type { Millis, NodeId, ServiceKey } from "../types.ts";
 import type { LocalInstance } from "../view.ts";
 import { ARRIVED_CONNECTION, ARRIVED_REQUEST, readArrivedRequest } from "./arrived-head.ts";
 import type { Entrance } from "./gate.ts";
-import { Http1Pool, type PoolOptions } from "./http1-pool.ts";
+import type { PoolOptions } from "./http1-pool.ts";
 import { Http1UpstreamRequest } from "./http1-upstream-request.ts";
 import { Http2Pool } from "./http2-pool.ts";
 import type { InboundAttempt } from "./inbound-attempt.ts";
 import type { OpenConnection } from "./open-connections.ts";
+import { StreamingPool } from "./streaming-pool.ts";
 
 export interface DispatcherOptions<Instance extends LocalInstance, Target>
   extends PoolOptions<Target> {
@@ -77,7 +78,7 @@ const SWEEP_MS_SHORTEST = 10;
 
 export class Dispatcher<Instance extends LocalInstance, Target> {
   readonly #options: DispatcherOptions<Instance, Target>;
-  readonly #pools = new Map<string, Http1Pool<Target>>();
+  readonly #pools = new Map<string, StreamingPool<Target>>();
   readonly #http2Pools = new Map<string, Http2Pool<Target>>();
   #place: Place<Instance, Target> | undefined;
   #sweeper: Timer | undefined;
@@ -118,6 +119,7 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
       return;
     }
     stream.pacer = attempt.pacer;
+    attempt.follow?.(stream);
     if (!isTunnel && (place.isHttp2 || isGrpc())) {
       if (head.authority === head.authorityEnd) supplyAuthority(place.instance);
       this.#http2PoolOf(place.target).start(
@@ -133,7 +135,11 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
       served.isPatient = hasDeadline;
       const stop = served.encode(word, body, end);
       if (stop instanceof GrapevineError) served.fail(stop);
-      else this.#poolOf(place.target).start(served, stop);
+      else {
+        const pool = this.#poolOf(place.target);
+        stream.idleTally = pool.idleStreams;
+        pool.start(served, stop);
+      }
     }
   }
 
@@ -247,13 +253,13 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     return this.#options.gate.admit(peer, instance, port, arrived, caller, addressed);
   }
 
-  #poolOf(target: Target): Http1Pool<Target> {
+  #poolOf(target: Target): StreamingPool<Target> {
     const key = this.#options.dialer.keyOf(target);
     return this.#pools.get(key) ?? this.#openPool(key, target);
   }
 
-  #openPool(key: string, target: Target): Http1Pool<Target> {
-    const pool = new Http1Pool(target, this.#options);
+  #openPool(key: string, target: Target): StreamingPool<Target> {
+    const pool = new StreamingPool(target, this.#options);
     this.#pools.set(key, pool);
     this.#watch();
     return pool;

@@ -9,7 +9,7 @@ import { assert } from "../assert.ts";
 import { ObjectPool } from "../collections/object-pool.ts";
 import { GrapevineError } from "../errors.ts";
 import { head as parsed } from "../http/head.ts";
-import { INBOUND_IN_FLIGHT_MAX, INBOUND_PER_INSTANCE_MAX } from "../limits.ts";
+import { IDLE_STREAMS_MAX, INBOUND_IN_FLIGHT_MAX, INBOUND_PER_INSTANCE_MAX } from "../limits.ts";
 import { parseServiceName, serviceKey } from "../names.ts";
 import { type CallChains, chainOf } from "../router/call-chains.ts";
 import type { Clock } from "../seams.ts";
@@ -87,9 +87,11 @@ export class Gate<Instance extends LocalInstance> {
   readonly #spares = new ObjectPool<InboundAttemptRow<Instance>>();
   readonly #owner: InboundAttemptOwner<Instance> = {
     onAnswered: (attempt) => this.#onAnswered(attempt),
+    onIdle: (attempt, isSending) => this.#onIdle(attempt, isSending),
     onEnd: (attempt) => this.#onEnd(attempt),
   };
   #inFlight = 0;
+  #idleStreams = 0;
   #ofPeers = 0;
   #isDraining = false;
   #isIdleTold = false;
@@ -149,7 +151,7 @@ export class Gate<Instance extends LocalInstance> {
   ): InboundAttempt | GrapevineError {
     // First, because policies count what they let in.
     const load = this.#findLoad(instance);
-    const overload = this.#overload(instance, load.running);
+    const overload = this.#overload(instance, load.running - load.idle);
     if (overload !== undefined) return overload;
     const now = this.#options.clock.now();
     const attempt = this.#spares.take() ?? new InboundAttemptRow(this.#owner, instance);
@@ -163,6 +165,7 @@ export class Gate<Instance extends LocalInstance> {
     attempt.addressed = addressed;
     attempt.startedAt = now;
     attempt.status = 0;
+    attempt.isIdle = attempt.isStreaming = false;
     readTraceId(head.kind === "http" ? parsed.traceparent : 0, attempt.trace);
     attempt.isChecked = addressed.length > 0 || this.#inboundPolicies.selects(attempt.service);
     const refusal = attempt.isChecked ? this.#inboundPolicies.check(attempt, now) : undefined;
@@ -186,11 +189,25 @@ export class Gate<Instance extends LocalInstance> {
     return chain !== 0 && chains?.isGivenUp(chain, clock.now()) === true ? FLAG_GIVEN_UP : 0;
   }
 
+  #onIdle(attempt: InboundAttemptRow<Instance>, isSending: boolean): void {
+    if (attempt.load === undefined || this.#idleStreams >= IDLE_STREAMS_MAX) return;
+    attempt.isIdle = true;
+    attempt.load.idle += 1;
+    this.#idleStreams += 1;
+    if (!attempt.isChecked || attempt.status !== 0 || !isSending) return;
+    attempt.isStreaming = true;
+    this.#inboundPolicies.onStreaming(attempt, this.#options.clock.now());
+  }
+
   #onEnd(attempt: InboundAttemptRow<Instance>): void {
     const { load } = attempt;
     assert(load !== undefined, "inbound: an attempt has ended twice");
     attempt.load = undefined;
     load.running -= 1;
+    if (attempt.isIdle) {
+      load.idle -= 1;
+      this.#idleStreams -= 1;
+    }
     if (attempt.addressed.length > 0) this.#countAddressed(attempt.addressed, -1);
     if (load.running === 0) this.#loads.delete(load.key);
     this.#inFlight -= 1;
@@ -220,12 +237,13 @@ export class Gate<Instance extends LocalInstance> {
   }
 
   #overload({ id, service }: Instance, running: number): GrapevineError | undefined {
-    if (running < this.#perInstanceMax && this.#inFlight < this.#inFlightMax) return undefined;
+    const active = this.#inFlight - this.#idleStreams;
+    if (running < this.#perInstanceMax && active < this.#inFlightMax) return undefined;
     const what = `instance ${id} of ${service}`;
     if (running >= this.#perInstanceMax) {
       return new GrapevineError("overloaded", `${what} has ${running} requests in flight`);
     }
-    const sum = `${this.#inFlight} requests in flight`;
+    const sum = `${active} requests in flight`;
     return new GrapevineError("overloaded", `the agent of ${what} has ${sum}, its limit`);
   }
 
@@ -234,7 +252,7 @@ export class Gate<Instance extends LocalInstance> {
     if (known !== undefined) return known;
     const key = instanceKey(instance);
     // An instance that is registered again is another object, and its requests go on.
-    const load = this.#loads.get(key) ?? { key, running: 0 };
+    const load = this.#loads.get(key) ?? { key, running: 0, idle: 0 };
     this.#loadOf.set(instance, load);
     return load;
   }

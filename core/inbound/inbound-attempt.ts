@@ -6,6 +6,7 @@
 import type { GrapevineError } from "../errors.ts";
 import type { Addressed } from "../stream/opening-extension.ts";
 import type { Pacer } from "../stream/pacer.ts";
+import type { IdleWatcher, Stream } from "../stream/stream.ts";
 import type { TraceId } from "../trace.ts";
 import type { Millis, NodeId, ServiceKey } from "../types.ts";
 import { ARRIVED_CONNECTION } from "./arrived-head.ts";
@@ -15,6 +16,8 @@ import type { ArrivedHead, InboundRequest, ServedAttempt } from "./inbound-polic
 export interface InboundAttempt {
   /** Set where a policy limits the bytes of the service. */
   readonly pacer?: Pacer | undefined;
+  /** Names the stream that carries the attempt, which its caller may declare idle. */
+  follow?(stream: Stream): void;
   /** The response head has arrived. Returns additional flags for its frame. */
   answered(status: number): number;
   /** `error`: why the attempt failed or was given up. No method may be called afterwards. */
@@ -25,15 +28,20 @@ export interface InboundAttempt {
 export interface Load {
   readonly key: string;
   running: number;
+  /** Those of them that are idle streams. */
+  idle: number;
 }
 
 /** The gate, as its attempts see it. */
 export interface InboundAttemptOwner<Instance> {
   onAnswered(attempt: InboundAttemptRow<Instance>): number;
+  onIdle(attempt: InboundAttemptRow<Instance>, isSending: boolean): void;
   onEnd(attempt: InboundAttemptRow<Instance>): void;
 }
 
-export class InboundAttemptRow<Instance> implements InboundAttempt, InboundRequest, ServedAttempt {
+export class InboundAttemptRow<Instance>
+  implements IdleWatcher, InboundAttempt, InboundRequest, ServedAttempt
+{
   registered: Instance;
   service = "" as ServiceKey;
   instance = "";
@@ -51,6 +59,9 @@ export class InboundAttemptRow<Instance> implements InboundAttempt, InboundReque
   pacer: Pacer | undefined;
   status = 0;
   error: GrapevineError | undefined;
+  isIdle = false;
+  isStreaming = false;
+  #stream: Stream | undefined;
   readonly #owner: InboundAttemptOwner<Instance>;
 
   constructor(owner: InboundAttemptOwner<Instance>, registered: Instance) {
@@ -62,12 +73,24 @@ export class InboundAttemptRow<Instance> implements InboundAttempt, InboundReque
     return this.head.kind;
   }
 
+  follow(stream: Stream): void {
+    this.#stream = stream;
+    stream.idleWatcher = this;
+  }
+
+  onIdle(stream: Stream): void {
+    this.#owner.onIdle(this, !stream.hasGotEnd);
+  }
+
   answered(status: number): number {
     this.status = status;
     return this.#owner.onAnswered(this);
   }
 
   end(error?: GrapevineError): void {
+    // The stream may outlast the attempt, whose row then belongs to another one.
+    if (this.#stream !== undefined) this.#stream.idleWatcher = undefined;
+    this.#stream = undefined;
     this.error = error;
     this.#owner.onEnd(this);
   }

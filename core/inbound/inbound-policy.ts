@@ -45,6 +45,8 @@ export interface ServedAttempt {
   readonly startedAt: Millis;
   /** The response status; 0 without a response. */
   readonly status: number;
+  /** `onStreaming` was called for it. */
+  readonly isStreaming?: boolean;
   /** Why the attempt failed or was canceled. */
   readonly error: GrapevineError | undefined;
 }
@@ -76,6 +78,8 @@ export interface InboundPolicy {
   pacerOf?(service: ServiceKey): Pacer | undefined;
   /** The response head of an admitted attempt has arrived. */
   onAnswered?(attempt: ServedAttempt, now: Millis): void;
+  /** An admitted attempt is idle before its response, with its request still open: it is a stream of messages. */
+  onStreaming?(attempt: ServedAttempt, now: Millis): void;
   /** An admitted attempt has ended. Called once. */
   onEnd?(attempt: ServedAttempt, now: Millis): void;
 }
@@ -143,6 +147,10 @@ export class InboundPolicies {
 
   onAnswered(attempt: ServedAttempt, now: Millis): void {
     for (const policy of this.#policies) policy.onAnswered?.(attempt, now);
+  }
+
+  onStreaming(attempt: ServedAttempt, now: Millis): void {
+    for (const policy of this.#policies) policy.onStreaming?.(attempt, now);
   }
 
   onEnd(attempt: ServedAttempt, now: Millis): void {

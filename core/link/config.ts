@@ -36,8 +36,10 @@ export interface LinkConfig {
    * always keeps: stalled readers cannot use up the credit that others need. 32 MiB
    */
   readonly windowPoolBytes: number;
-  /** Streams that the peer may have open at once. 2,048 */
+  /** Streams that the peer may have open at once, without the idle ones. 2,048 */
   readonly streamsMax: number;
+  /** Idle streams that it may have besides; further ones count as active. 65,536 */
+  readonly idleStreamsMax: number;
   /** Calls that the peer may have pending at once. 16,384 */
   readonly callsMax: number;
   /** Bytes of calls and request bodies held for one peer, in all threads: see held-bytes.ts. 32 MiB */
@@ -46,7 +48,7 @@ export interface LinkConfig {
   readonly heldBytesMax: number;
   /** Bytes queued for one peer; beyond it, new work fails, and at twice this the link. 16 MiB */
   readonly queuedBytesMax: number;
-  /** Simultaneous links to one peer: one in use per thread of either agent, others finishing. 64 */
+  /** Simultaneous links to one peer: one in use per thread of either agent, others finishing. 256 */
   readonly linksPerPeerMax: number;
   /** Streams and calls that may wait for a link to one peer. 1,024 */
   readonly waitingMax: number;
@@ -60,7 +62,7 @@ export interface LinkConfig {
   readonly writeTimeoutMs: number;
   /** A link without streams or calls is closed after this. 5 min */
   readonly idleTimeoutMs: number;
-  /** A link accepts new streams for this long, and is then replaced. 1 h */
+  /** A link accepts new streams for this long, and is then replaced; longer while earlier ones are open. 1 h */
   readonly ageMaxMs: number;
   /** How long a draining agent waits for its peers to acknowledge. 2 s */
   readonly goAwayTimeoutMs: number;
@@ -75,11 +77,12 @@ export const LINK_DEFAULTS: LinkConfig = {
   features: 0,
   windowPoolBytes: 32 * 1024 * 1024,
   streamsMax: 2048,
+  idleStreamsMax: 65_536,
   callsMax: 16_384,
   heldBytesPerPeerMax: 32 * 1024 * 1024,
   heldBytesMax: 256 * 1024 * 1024,
   queuedBytesMax: 16 * 1024 * 1024,
-  linksPerPeerMax: 64,
+  linksPerPeerMax: 256,
   waitingMax: 1024,
   helloTimeoutMs: 5_000,
   pingIntervalMs: 10_000,

@@ -43,9 +43,12 @@ export interface Hello {
   readonly features: number;
   readonly streamsMax: number;
   readonly callsMax: number;
+  /** 0 for agents that know no idle streams, whose hello ends before this field. */
+  readonly idleStreamsMax: number;
 }
 
-const HELLO_BYTES = 16;
+const HELLO_BYTES = 20;
+const HELLO_BYTES_MIN = 16;
 
 export function writeHeader(
   buffer: Uint8Array,
@@ -85,11 +88,12 @@ export function encodeHello(hello: Hello): Uint8Array {
   writeU32(bytes, 4, hello.features);
   writeU32(bytes, 8, hello.streamsMax);
   writeU32(bytes, 12, hello.callsMax);
+  writeU32(bytes, 16, hello.idleStreamsMax);
   return bytes;
 }
 
 export function decodeHello(body: Uint8Array): Hello | undefined {
-  if (body.length < HELLO_BYTES) return undefined;
+  if (body.length < HELLO_BYTES_MIN) return undefined;
   const versions = readU32(body, 0);
   return {
     version: versions >>> 16,
@@ -97,6 +101,7 @@ export function decodeHello(body: Uint8Array): Hello | undefined {
     features: readU32(body, 4),
     streamsMax: readU32(body, 8),
     callsMax: readU32(body, 12),
+    idleStreamsMax: body.length < HELLO_BYTES ? 0 : readU32(body, 16),
   };
 }
 

@@ -18,6 +18,8 @@ export interface CarrierHost {
   /** The peer accepts negative credit. */
   readonly mayNarrow: boolean;
   readonly acceptsExtension: boolean;
+  /** How many idle streams this side accepts (`isServed`), or the peer. */
+  idleMax(isServed: boolean): number;
   takeFromPool(wanted: number): number;
   giveToPool(bytes: number): void;
   /** Greater than all previous ids. */
@@ -48,6 +50,8 @@ export class LinkCarrier extends Carrier {
   /** Streams whose first frame is in the run being collected. */
   readonly #opened: (Stream | undefined)[] = [];
   #openedCount = 0;
+  /** Streams whose windows have taken from the pool. */
+  readonly #grown = new Set<Stream>();
   /** Position in the lane behind the last frame of a stream that the peer has opened. */
   answeredUpTo = 0;
   /** No stream that the peer has opened has a wider window. */
@@ -99,12 +103,24 @@ export class LinkCarrier extends Carrier {
     return limit;
   }
 
-  override takeFromPool(wanted: number): number {
-    return this.#host.takeFromPool(wanted);
+  override takeFromPool(stream: Stream, wanted: number): number {
+    const taken = this.#host.takeFromPool(wanted);
+    if (taken > 0) this.#grown.add(stream);
+    return taken;
   }
 
-  override giveToPool(bytes: number): void {
+  override giveToPool(stream: Stream, bytes: number): void {
+    this.#grown.delete(stream);
     this.#host.giveToPool(bytes);
+  }
+
+  /** Called periodically, or a few dozen connections that were busy once would keep the whole pool. */
+  reclaimWindows(): void {
+    if (this.#host.mayNarrow) for (const stream of this.#grown) stream.reclaim();
+  }
+
+  protected override idleMax(isServed: boolean): number {
+    return this.#host.idleMax(isServed);
   }
 
   protected takeStreamId(): number {

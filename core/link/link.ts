@@ -25,6 +25,8 @@ export interface LinkOwner {
   onLinkAcknowledged(link: Link): void;
   /** The link has ended, and all work on it was notified. */
   onLinkClosed(link: Link, reason: CloseReason): void;
+  /** Links that this side has dialled to the peer, and that wait for their last streams. */
+  retiringTo(peer: NodeId): number;
   flushSoon(link: Link): void;
   throwLater(error: unknown): void;
   readonly held: HeldBytes;
@@ -49,6 +51,12 @@ export interface LinkSnapshot {
   /** The version and features that both ends support; undefined before the peer's hello. */
   readonly agreed: Agreed | undefined;
 }
+
+/**
+ * Each earlier link that is still open makes a link last this many times as long. Streams that never end would
+ * otherwise keep one more link open every hour, until the limit on links cuts them off.
+ */
+const AGE_FACTOR = 4;
 
 export class Link implements MuxOwner {
   readonly peer: NodeId;
@@ -249,8 +257,7 @@ export class Link implements MuxOwner {
       } else this.fail(verdict);
       return;
     }
-    const aged = now - this.since >= this.#config.ageMaxMs || this.mux.isSpent;
-    if (this.#state === "up" && aged && this.channel.dialer) this.retire();
+    if (this.#state === "up" && this.channel.dialer && this.#isAged(now)) this.retire();
     this.#closeIfDone();
     if (this.#state === "closed") return;
     // Busy links are pinged as well: traffic in one direction says nothing about the other.
@@ -259,8 +266,14 @@ export class Link implements MuxOwner {
       this.#pingSentAt = now;
       this.#pingAt = (now + this.#config.pingIntervalMs) as Millis;
       this.mux.ping(this.#pingToken);
+      this.mux.carrier.reclaimWindows();
     } else this.mux.trim();
     this.#arm(now);
+  }
+
+  #isAged(now: Millis): boolean {
+    const ageMaxMs = this.#config.ageMaxMs * AGE_FACTOR ** this.#owner.retiringTo(this.peer);
+    return now - this.since >= ageMaxMs || this.mux.isSpent;
   }
 
   /** When the peer was last heard or the ping was sent, whichever is later. */

@@ -221,6 +221,11 @@ export class Links implements LinkListener, LinkOwner {
     return [...this.#links.values()].map((link) => link.snapshot());
   }
 
+  retiringTo(peer: NodeId): number {
+    const links = this.#peers.get(peer)?.links ?? [];
+    return links.filter(({ state, channel }) => state === "retiring" && channel.dialer).length;
+  }
+
   /** LinkListener. */
 
   onOpened(channel: LinkChannel, attempt: number | undefined): void {

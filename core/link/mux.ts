@@ -160,7 +160,7 @@ export class Mux implements FrameSink, CarrierHost {
   /** Returns why no stream can be opened now, if none can. */
   obstacle(): GrapevineError | undefined {
     const { streamsMax = 0 } = this.#hello ?? {};
-    if (this.carrier.askedSize >= streamsMax) {
+    if (this.carrier.activeAsked >= streamsMax) {
       return this.#overloaded(`${streamsMax} streams are open, the peer's limit`);
     }
     // Heads do not wait for room, so they count as well.
@@ -292,6 +292,10 @@ export class Mux implements FrameSink, CarrierHost {
     return Math.min(this.#hello?.version ?? 0, this.config.version) >= OPENING_EXTENSION_VERSION;
   }
 
+  idleMax(isServed: boolean): number {
+    return (isServed ? this.config : this.#hello)?.idleStreamsMax ?? 0;
+  }
+
   takeFromPool(wanted: number): number {
     const taken = Math.min(wanted, this.#pool);
     this.#pool -= taken;
@@ -390,7 +394,7 @@ export class Mux implements FrameSink, CarrierHost {
   }
 
   get #isFull(): boolean {
-    return this.carrier.servedSize >= this.config.streamsMax;
+    return this.carrier.activeServed >= this.config.streamsMax;
   }
 
   get #lastStreamServed(): number {

@@ -92,6 +92,7 @@ export class Http2Downstream implements ConnectionOwner {
   /** Ends a connection that has had no requests for longer than the idle timeout. */
   onSweep(now: number): void {
     for (const request of this.#owner.unfinished) request.onSweep(now);
+    this.#connection.makeRoomForIdle();
     if (this.#isInUse) this.#idleSince = now;
     if (now - this.#idleSince > this.#context.limits.idleTimeoutMs) this.drain();
     // Some clients do not answer pings.

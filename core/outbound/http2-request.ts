@@ -178,6 +178,10 @@ export class Http2Request implements Caller, StreamHandler {
     if (this.#stream.hasSentEnd) this.#over();
   }
 
+  onIdle(): void {
+    this.#stream.isIdle = true;
+  }
+
   onInform(): void {
     const { status, end } = head;
     const { connection, conn } = this.#owner;

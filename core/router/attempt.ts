@@ -73,6 +73,13 @@ export class Attempt {
     else this.#report(evidence, now);
   }
 
+  /** Moves the attempt to the idle streams. Returns false if it has to stay active. */
+  declareIdle(): boolean {
+    if (this.#isOver || this.stream?.declareIdle() !== true) return false;
+    if (this.target !== undefined) this.target.latency.idle += 1;
+    return true;
+  }
+
   ended(trailers: RawHeaders, offsetMs: number, now: Millis): void {
     if (!this.#over(offsetMs, "answered", now)) return;
     if (trailers.length > 0) this.row.grpcStatus = grpcStatusIn(trailers);
@@ -158,6 +165,7 @@ export class Attempt {
     this.row.endMs = offsetMs;
     this.row.outcome = outcome;
     this.target?.latency.end();
+    if (this.stream?.isIdle === true && this.target !== undefined) this.target.latency.idle -= 1;
     return true;
   }
 

@@ -16,4 +16,6 @@ export interface Caller {
   onFail(error: GrapevineError): void;
   /** More of the request can be sent, after there was no room. */
   onRoom(): void;
+  /** The request has become an idle stream. */
+  onIdle?(): void;
 }

@@ -24,7 +24,7 @@ import {
   grpcStatusOfCancel,
   grpcStatusOfHttp,
 } from "../http2/grpc.ts";
-import { RESPONSE_HEAD_IDLE_MS, RESPONSE_HEAD_SLACK_MS } from "../limits.ts";
+import { LASTING_CALL_MS, RESPONSE_HEAD_IDLE_MS, RESPONSE_HEAD_SLACK_MS } from "../limits.ts";
 import type { CarrierWaiter } from "../link/peer-record.ts";
 import type { DecisionRecord, Draft } from "../record.ts";
 import type { Timer } from "../seams.ts";
@@ -68,6 +68,9 @@ const UNREAD: StreamEnd = {
 
 const NONE: readonly never[] = [];
 const CONTINUE = 100;
+/** Silence after which a response counts as an idle stream, and a gRPC call that has none yet. */
+const IDLE_RESPONSE_MS = 100;
+const IDLE_CALL_MS = 1_000;
 const SERVER_ERROR = 500;
 const TUNNEL_HEAD: ResponseHead = { status: 200, reason: "", headers: NO_FIELDS, body: "chunked" };
 
@@ -79,7 +82,7 @@ const opening = blankOpening();
 
 export class Request implements StreamEnd, CarrierWaiter {
   id = "";
-  /** Its place among the running requests. */
+  /** Its place among the active requests; -1 if it is idle or over. */
   place = -1;
   readonly #owner: Requests;
   readonly #front = blankFront();
@@ -280,6 +283,32 @@ export class Request implements StreamEnd, CarrierWaiter {
     if (stream?.hasGotEnd === true) this.#finish("answered", undefined);
     else this.#finish("canceled", reason);
     stream?.reset(reason);
+  }
+
+  get listener(): string {
+    return this.#front.listener;
+  }
+
+  get isDone(): boolean {
+    return this.#isDone;
+  }
+
+  /** Declares the request an idle stream if it is one, and its peer accepts that. */
+  becomesIdle(now: Millis): boolean {
+    if (!this.#looksIdle(now) || this.#attempt?.declareIdle() !== true) return false;
+    this.#caller.onIdle?.();
+    return true;
+  }
+
+  #looksIdle(now: Millis): boolean {
+    const silentMs = now - this.#lastHeardAt;
+    if (!this.#isHeadForwarded) {
+      if (!this.#isPatient || silentMs < IDLE_CALL_MS) return false;
+      const isLasting = (this.#deadlineAt ?? Infinity) - this.#startedAt > LASTING_CALL_MS;
+      return isLasting && this.#otherAttempt === undefined && !this.isBlocked;
+    }
+    // A client that does not read makes a response silent, too, but that one holds memory.
+    return this.#isTunnel || (silentMs >= IDLE_RESPONSE_MS && this.#stream?.isHolding === false);
   }
 
   /** Before the response head: hedges a request that waits, and ends an attempt that is silent. */
@@ -797,6 +826,7 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   /** The attempt is over, or another one takes its place. */
   #leave(): void {
+    if (this.#stream?.isIdle === true && !this.#isDone) this.#owner.onActive(this);
     this.#attempt?.deadline?.cancel();
     this.#attempt = undefined;
     this.#outgoing.closeStream();

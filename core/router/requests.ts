@@ -7,7 +7,7 @@
 import { ObjectPool } from "../collections/object-pool.ts";
 import { GrapevineError } from "../errors.ts";
 import type { BodyReader } from "../http/body.ts";
-import { REQUESTS_IN_FLIGHT_MAX } from "../limits.ts";
+import { IDLE_STREAMS_MAX, REQUESTS_IN_FLIGHT_MAX } from "../limits.ts";
 import type { CarrierWaiter } from "../link/peer-record.ts";
 import type { DecisionRecord } from "../record.ts";
 import type { Random, Timer } from "../seams.ts";
@@ -78,7 +78,10 @@ const CHECK_MS = 100;
 export class Requests {
   readonly options: RequestsOptions;
   readonly pins: ConnectionPins;
+  /** The active requests. Idle streams need no checks, and have a limit of their own. */
   readonly #running: Request[] = [];
+  readonly #idle = new Set<Request>();
+  readonly #idleByListener = new Map<string, number>();
   readonly #ids: Random;
   readonly #search: CandidateSearch;
   readonly #spares = new ObjectPool<Request>();
@@ -95,16 +98,21 @@ export class Requests {
     return this.options.clock.now();
   }
 
-  /** The number of requests in progress. */
+  /** The number of requests in progress, including idle streams. */
   get inFlight(): number {
-    return this.#running.length;
+    return this.#running.length + this.#idle.size;
+  }
+
+  /** The number of idle streams that came through a listener. */
+  idleAt(listener: string): number {
+    return this.#idleByListener.get(listener) ?? 0;
   }
 
   /** Returns a function that counts how many of the requests now in flight have not ended yet. */
   remaining(): () => number {
-    let begun = this.#running.map((request) => ({ request, id: request.id }));
+    let begun = [...this.#running, ...this.#idle].map((request) => ({ request, id: request.id }));
     return () => {
-      begun = begun.filter(({ request, id }) => request.place >= 0 && request.id === id);
+      begun = begun.filter(({ request, id }) => !request.isDone && request.id === id);
       return begun.length;
     };
   }
@@ -134,14 +142,46 @@ export class Requests {
       const what = `this agent routes ${this.#running.length} requests already, its limit`;
       return new GrapevineError("overloaded", what);
     }
-    request.place = this.#running.length;
-    this.#running.push(request);
-    if (this.#checkTimer === undefined) this.#watch();
+    this.#add(request);
     return undefined;
   }
 
+  /** The attempt of an idle stream has failed, and another one may follow. */
+  onActive(request: Request): void {
+    this.#forgetIdle(request);
+    this.#add(request);
+  }
+
+  #add(request: Request): void {
+    request.place = this.#running.length;
+    this.#running.push(request);
+    if (this.#checkTimer === undefined) this.#watch();
+  }
+
+  #forgetIdle(request: Request): void {
+    if (this.#idle.delete(request)) this.#countIdle(request.listener, -1);
+  }
+
+  #countIdle(listener: string, change: number): void {
+    const count = this.idleAt(listener) + change;
+    if (count === 0) this.#idleByListener.delete(listener);
+    else this.#idleByListener.set(listener, count);
+  }
+
+  /** Backwards, because the last request takes the place of one that leaves. */
+  #findIdle(now: Millis): void {
+    for (let at = this.#running.length - 1; at >= 0; at -= 1) {
+      const request = this.#running[at];
+      if (this.#idle.size >= IDLE_STREAMS_MAX || request?.becomesIdle(now) !== true) continue;
+      this.#forget(request);
+      this.#idle.add(request);
+      this.#countIdle(request.listener, 1);
+    }
+  }
+
   onFinished(request: Request, record: DecisionRecord): void {
-    this.#forget(request);
+    if (request.place < 0) this.#forgetIdle(request);
+    else this.#forget(request);
     this.options.onRecord(record);
   }
 
@@ -176,7 +216,7 @@ export class Requests {
     const now = this.now();
     const states = [...this.options.services.all()];
     return {
-      inFlight: this.#running.length,
+      inFlight: this.inFlight,
       services: states.map(({ view, policies }) => ({
         service: view.key,
         retryTokens: policies.retries.tokens(now),
@@ -201,6 +241,7 @@ export class Requests {
       this.#checkTimer = undefined;
       const now = clock.now();
       for (const request of this.#running) request.check(now);
+      this.#findIdle(now);
       if (this.#running.length > 0 && this.#checkTimer === undefined) this.#watch();
     });
   }

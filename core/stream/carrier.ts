@@ -52,6 +52,8 @@ export abstract class Carrier implements PageHolder {
   readonly #asked = new IdTable<Stream>();
   readonly #served = new IdTable<Stream>();
   #waiting: Stream[] = [];
+  #idleAsked = 0;
+  #idleServed = 0;
   #lastAsked = 0;
   #lastOpened = 0;
   #page = 0;
@@ -69,8 +71,14 @@ export abstract class Carrier implements PageHolder {
     return this.#asked.size + this.#served.size;
   }
 
-  get askedSize(): number {
-    return this.#asked.size;
+  /** Streams that this side has opened, without the idle ones. */
+  get activeAsked(): number {
+    return this.#asked.size - this.#idleAsked;
+  }
+
+  /** The same for those of the peer. */
+  get activeServed(): number {
+    return this.#served.size - this.#idleServed;
   }
 
   get servedSize(): number {
@@ -141,6 +149,21 @@ export abstract class Carrier implements PageHolder {
 
   forget(stream: Stream): void {
     (stream.isServed ? this.#served : this.#asked).delete(stream.id);
+    if (!stream.isIdle) return;
+    if (stream.isServed) this.#idleServed -= 1;
+    else this.#idleAsked -= 1;
+  }
+
+  /** Counts the stream as idle. Returns false if there are too many of those. */
+  addIdle({ isServed }: Stream): boolean {
+    if ((isServed ? this.#idleServed : this.#idleAsked) >= this.idleMax(isServed)) return false;
+    if (isServed) this.#idleServed += 1;
+    else this.#idleAsked += 1;
+    return true;
+  }
+
+  protected idleMax(_isServed: boolean): number {
+    return Number.POSITIVE_INFINITY;
   }
 
   /** Reads a run from the peer. Returns the protocol rule that it violates, if any. */
@@ -216,11 +239,11 @@ export abstract class Carrier implements PageHolder {
   }
 
   /** Returns how much of `wanted` a window may grow by, out of the pool of all streams. */
-  takeFromPool(wanted: number): number {
+  takeFromPool(_stream: Stream, wanted: number): number {
     return wanted;
   }
 
-  giveToPool(_bytes: number): void {}
+  giveToPool(_stream: Stream, _bytes: number): void {}
 
   /** Greater than all previous ids. */
   protected abstract takeStreamId(): number;

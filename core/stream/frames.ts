@@ -22,6 +22,8 @@ export const DATA = 4;
 export const RESET = 5;
 /** Adds this many body bytes to the sender's credit. A negative number takes credit back. */
 export const CREDIT = 6;
+/** From the side that opened the stream: it no longer counts as an active request. */
+export const IDLE = 7;
 
 export const KIND_MASK = 0xff;
 /** The last frame in this direction. */

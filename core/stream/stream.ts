@@ -8,7 +8,7 @@ import type { GrapevineError } from "../errors.ts";
 import type { BodyReader } from "../http/body.ts";
 import { REFUSED } from "../http/head.ts";
 import type { Carrier } from "./carrier.ts";
-import { CREDIT, DATA, FLAG_END, FLAG_TRAILERS, KIND_MASK, OPEN, RESET } from "./frames.ts";
+import { CREDIT, DATA, FLAG_END, FLAG_TRAILERS, IDLE, KIND_MASK, OPEN, RESET } from "./frames.ts";
 import type { Pacer } from "./pacer.ts";
 import { encodeError } from "./wire-error.ts";
 
@@ -19,6 +19,11 @@ export interface StreamEnd {
   onRoom(stream: Stream): void;
   /** The stream has ended with its link. */
   onLost(stream: Stream, error: GrapevineError): void;
+}
+
+/** Learns that the peer has declared a stream idle. */
+export interface IdleWatcher {
+  onIdle(stream: Stream): void;
 }
 
 /** The end of a stream that nobody listens to. */
@@ -48,11 +53,20 @@ export class Stream {
   isClosed = false;
   /** Set where a policy limits the bytes of the service. */
   pacer: Pacer | undefined;
+  /** It counts towards the limits on idle streams instead of those on requests, until it ends. */
+  isIdle = false;
+  idleWatcher: IdleWatcher | undefined;
+  /** Includes this stream while it is idle. */
+  idleTally: { count: number } | undefined;
   #credit = FIRST_WINDOW_BYTES;
   /** The window granted to the peer. */
   #window = FIRST_WINDOW_BYTES;
   /** The widest window so far. The peer may have filled it before it learned of a narrower one. */
   #widest = FIRST_WINDOW_BYTES;
+  /** What its window has taken from the carrier's pool. */
+  #pooled = 0;
+  /** Nothing was received since the last `reclaim`. */
+  #isQuiet = false;
   /** Body bytes received for which no credit was returned yet. */
   #owed = 0;
   /** The part of them that was last reported as held. */
@@ -78,6 +92,19 @@ export class Stream {
   /** True if `onRoom` will be called. */
   get isWaiting(): boolean {
     return this.#isWaiting;
+  }
+
+  /** Received bytes wait in memory for their reader. */
+  get isHolding(): boolean {
+    return this.#held > 0;
+  }
+
+  /** Tells the peer that the stream is idle. Returns false if the peer accepts no more of those. */
+  declareIdle(): boolean {
+    if (this.isClosed || !this.carrier.addIdle(this)) return false;
+    this.isIdle = true;
+    this.send(IDLE, this.frame(), 0);
+    return true;
   }
 
   /** Returns the offset at which to write the payload of the next frame. */
@@ -151,7 +178,7 @@ export class Stream {
   take(bytes: number, isThrough: boolean): void {
     this.#owed += bytes;
     if (bytes > 0) this.pacer?.spend(bytes);
-    this.#isHeldBack = false;
+    this.#isHeldBack = this.#isQuiet = false;
     if (!isThrough) {
       this.carrier.hold(this, this.#owed - this.#held);
       this.#held = this.#owed;
@@ -165,8 +192,25 @@ export class Stream {
       return;
     }
     const wanted = Math.min(2 * this.#window, this.carrier.windowLimit(this));
-    if (wanted > this.#widest) this.#widest += this.carrier.takeFromPool(wanted - this.#widest);
-    this.#grant(Math.min(wanted, this.#widest), this.#owed);
+    const missing = wanted - FIRST_WINDOW_BYTES - this.#pooled;
+    if (missing > 0) this.#pooled += this.carrier.takeFromPool(this, missing);
+    const window = Math.min(wanted, FIRST_WINDOW_BYTES + this.#pooled);
+    this.#widest = Math.max(this.#widest, window);
+    this.#grant(window, this.#owed);
+  }
+
+  /** Returns the growth of its window to the pool if nothing has arrived since the last call. */
+  reclaim(): void {
+    if (this.#isQuiet && this.#held === 0) {
+      this.narrow(FIRST_WINDOW_BYTES);
+      this.#leavePool();
+    }
+    this.#isQuiet = true;
+  }
+
+  #leavePool(): void {
+    if (this.#pooled > 0) this.carrier.giveToPool(this, this.#pooled);
+    this.#pooled = 0;
   }
 
   /** Takes credit back if the window is wider than this. */
@@ -201,7 +245,8 @@ export class Stream {
     this.isClosed = true;
     this.#release();
     this.pacer?.forget(this);
-    this.carrier.giveToPool(this.#widest - FIRST_WINDOW_BYTES);
+    this.#leavePool();
+    if (this.isIdle && this.idleTally !== undefined) this.idleTally.count -= 1;
     this.carrier.forget(this);
   }
 
@@ -217,6 +262,8 @@ export class Stream {
         if (this.#credit < -WINDOW_BYTES_MAX - SLACK_BYTES) return "more credit taken than given";
         this.wake();
         return undefined;
+      case IDLE:
+        return this.#onIdle();
       case RESET:
         this.close();
         break;
@@ -232,6 +279,15 @@ export class Stream {
       this.reset(excess);
       this.end.onLost(this, excess);
     }
+    return undefined;
+  }
+
+  #onIdle(): string | undefined {
+    if (!this.isServed || this.isIdle) return "a stream declared idle twice, or by the wrong side";
+    if (!this.carrier.addIdle(this)) return undefined;
+    this.isIdle = true;
+    if (this.idleTally !== undefined) this.idleTally.count += 1;
+    this.idleWatcher?.onIdle(this);
     return undefined;
   }
 

@@ -4,6 +4,7 @@ import { Dispatcher } from "../../core/inbound/dispatcher.ts";
 import { Gate } from "../../core/inbound/gate.ts";
 import { POOL_DEFAULTS } from "../../core/inbound/http1-pool.ts";
 import { InboundPolicies, type InboundPolicy } from "../../core/inbound/inbound-policy.ts";
+import type { LinkConfig } from "../../core/link/config.ts";
 import {
   type ClientContext,
   CONNECTION_LIMITS,
@@ -32,6 +33,7 @@ import { NO_ROUTES } from "./router/fakes.ts";
 const FRONT = "a" as NodeId;
 const BACK = "b" as NodeId;
 const PORTS = [80, 5432];
+const SWEEP_MS = 250;
 
 export class Mesh {
   readonly world = new World();
@@ -58,6 +60,7 @@ export class Mesh {
     policies: readonly InboundPolicy[] = [],
     routing?: RoutingPolicies,
     routes: Routing = NO_ROUTES,
+    backLink: Partial<LinkConfig> = {},
   ) {
     this.#inboundPolicies = new InboundPolicies(policies);
     this.random = new SeededRandom(seed);
@@ -65,7 +68,7 @@ export class Mesh {
     this.#protocols = protocols;
     const { world } = this;
     const front = world.node(FRONT);
-    world.node(BACK, { acceptStream: this.#serving(BACK, answer) });
+    world.node(BACK, { acceptStream: this.#serving(BACK, answer), config: backLink });
     const accept = this.#serving(FRONT, answer);
     const loopback = new Loopback(FRONT, (callback) => world.after(0, callback), accept);
     const choice = routing ?? createRoutingPolicies(this.random);
@@ -102,6 +105,19 @@ export class Mesh {
 
   view: MeshView;
   onRecord = (record: DecisionRecord): void => void this.records.push(record);
+
+  /** Lets time pass, with the sweeps of a listener. */
+  run(ms: number): void {
+    for (let left = ms; left > 0; left -= SWEEP_MS) {
+      this.world.run(Math.min(left, SWEEP_MS));
+      for (const client of [...this.clients]) client.onSweep(this.world.now());
+    }
+  }
+
+  /** Removes the instances of the first node, so that all requests cross the link. */
+  keepRemoteInstances(): void {
+    this.view = viewOf(this.#protocols, [BACK]);
+  }
 
   /** A client of the proxy, or of a port that leads to `service`. */
   http(service?: ServiceKey): SimSocket {
@@ -181,11 +197,14 @@ export class Mesh {
   }
 }
 
-function viewOf(protocols: Readonly<Record<string, ServiceProtocol>>): MeshView {
+function viewOf(
+  protocols: Readonly<Record<string, ServiceProtocol>>,
+  hosts = [FRONT, BACK],
+): MeshView {
   const member = (id: NodeId) => ({ id, name: id, state: "alive", leaving: false, link: id });
   const services = Object.entries(protocols).map(([key, protocol]) => {
     const [namespace, name] = key.split("/");
-    const instances = [FRONT, BACK].map((agent) => ({
+    const instances = hosts.map((agent) => ({
       id: `at-${agent}`,
       service: key,
       agent,

@@ -12,15 +12,20 @@ export class AgentPair implements AsyncDisposable {
     this.#far = far;
   }
 
-  static async start(): Promise<AgentPair> {
+  static async start(env: Record<string, string> = {}): Promise<AgentPair> {
     const fleet = new Fleet();
     try {
-      const far = await fleet.agent("far");
-      return new AgentPair(fleet, await fleet.agent("near", { join: far.bind }), far);
+      const far = await fleet.agent("far", { env });
+      return new AgentPair(fleet, await fleet.agent("near", { join: far.bind, env }), far);
     } catch (error) {
       await fleet[Symbol.asyncDispose]();
       throw error;
     }
+  }
+
+  /** In the order of `pids`. */
+  get both(): readonly [far: AgentProcess, near: AgentProcess] {
+    return [this.#far, this.#near];
   }
 
   get pids(): readonly number[] {
@@ -28,7 +33,11 @@ export class AgentPair implements AsyncDisposable {
   }
 
   /** Registers an instance of a service, and returns the port of the near agent that leads to it. */
-  async offer(service: string, port: number, protocol: "http" | "tcp" = "http"): Promise<number> {
+  async offer(
+    service: string,
+    port: number,
+    protocol: "http" | "tcp" | "grpc" = "http",
+  ): Promise<number> {
     const body = { protocol, ports: [{ port }] };
     await this.fleet.api(this.#far, "PUT", `/v1/services/default/${service}/one`, body);
     await eventually(

@@ -1,5 +1,6 @@
 /** Limits configured by a ServicePolicy. For automatic limits, see load/overload.test.ts. */
 import { expect, it } from "vitest";
+import { createSharedMemory, MemoryNumbers } from "../../agent/threads/shared-memory.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { InboundRequest, ServedAttempt } from "../../core/inbound/inbound-policy.ts";
 import type { AdmissionSettings } from "../../core/router/service-settings.ts";
@@ -60,4 +61,16 @@ it("concerns no service whose policy switches it off, and no connections", () =>
   expect(off.selects(service)).toBe(false);
   const tcp = { ...arrival(), head: { ...arrival().head, kind: "tcp" as const } };
   expect(admit({ concurrentMax: 1 }, [tcp, tcp, tcp]).verdicts).toEqual(Array(3).fill(undefined));
+});
+
+it("counts the requests of all threads, but only until they are answered", () => {
+  const memory = createSharedMemory();
+  const settings = { mode: "off", concurrentMax: 1, isSheddable: undefined } as const;
+  const ofThread = (thread: number) =>
+    new Admission(() => settings, new MemoryNumbers(memory, thread));
+  const [one, other] = [ofThread(0), ofThread(1)];
+  expect(one.check(arrival(), at(0))).toBeUndefined();
+  expect(other.check(arrival(), at(0))?.short).toBe("overloaded");
+  one.onAnswered(ended(101), at(1));
+  expect(other.check(arrival(), at(1))).toBeUndefined();
 });

@@ -231,6 +231,22 @@ describe("the graceful end of a link", () => {
     expect(fresh.words).toEqual(["head 200", "end"]);
     expect(a.links.snapshot().map((link) => link.state)).toEqual(["up"]);
   });
+
+  it("does not pile up old links until streams that never end are cut off", () => {
+    const a = world.node("a", { config: { ageMaxMs: 60_000, linksPerPeerMax: 8 } });
+    world.node("b", {
+      accept: (_instance, _context, _request, observer) => {
+        observer.onHead(OK);
+        return { writeBody: () => true, endBody() {}, cancel() {}, pause() {}, resume() {} };
+      },
+    });
+    const streams = Array.from({ length: 100 }, () => {
+      const notes = request(a, "b");
+      world.run(70_000);
+      return notes;
+    });
+    expect(new Set(streams.flatMap(({ words }) => words))).toEqual(new Set(["head 200"]));
+  });
 });
 
 describe("draining", () => {

@@ -23,9 +23,11 @@ class Readers implements StreamEnd {
   unreadBytes = 0;
   peakBytes = 0;
   readonly #unread = new Map<Stream, number>();
+  #newest: Stream | undefined;
 
   readonly accept: AcceptStream = (stream) => {
     stream.end = this;
+    this.#newest = stream;
     if (this.isStalled) this.#unread.set(stream, 0);
   };
 
@@ -45,6 +47,10 @@ class Readers implements StreamEnd {
   onLost(stream: Stream): void {
     this.unreadBytes -= this.#unread.get(stream) ?? 0;
     this.#unread.delete(stream);
+  }
+
+  stallNewest(): void {
+    if (this.#newest !== undefined) this.#unread.set(this.#newest, 0);
   }
 
   readAll(): void {
@@ -127,6 +133,23 @@ function send(uploads: readonly Upload[], bytes: number): void {
 const outcomes = (uploads: readonly Upload[]) => [
   ...new Set(uploads.map(({ outcome }) => outcome)),
 ];
+
+it("streams that have fallen silent leave the growth of their windows to others", () => {
+  world.node("b", { acceptStream: readers.accept });
+  const a = world.node("a");
+  readers.isStalled = false;
+  const silent = open(a, 100);
+  send(silent, MIB);
+  world.run(30_000);
+  const busy = open(a, 1);
+  send(busy, 2 * MIB);
+  readers.stallNewest();
+  send(busy, 2 * MIB);
+  expect(readers.unreadBytes).toBeGreaterThan(256 * KIB);
+  readers.readAll();
+  send(silent, MIB);
+  expect(outcomes(silent)).toEqual(["sent"]);
+});
 
 describe("uploads that are not read", () => {
   it("stay below the peer's limit, and are completed later, even if all streams of a link begin at once", () => {

@@ -22,7 +22,9 @@ export type { Accept };
 
 export class World implements Clock {
   #now = 0;
-  readonly #queue: { readonly at: number; run: () => void }[] = [];
+  /** The events of each moment, in the order in which they were added. The next moment is last. */
+  readonly #queue: { readonly at: number; readonly events: { run: () => void }[]; done: number }[] =
+    [];
   readonly nodes = new Map<string, Node>();
   /** Bytes that a channel buffers before it applies backpressure. */
   channelBytes = Number.POSITIVE_INFINITY;
@@ -43,8 +45,6 @@ export class World implements Clock {
 
   at(when: Millis, run: () => void): Timer {
     const entry = { at: Math.max(when, this.#now), run };
-    // Sorted so that the next event is last. Events due at the same time run in the order in which
-    // they were added.
     let from = 0;
     let to = this.#queue.length;
     while (from < to) {
@@ -52,7 +52,9 @@ export class World implements Clock {
       if ((this.#queue[middle]?.at ?? 0) > entry.at) from = middle + 1;
       else to = middle;
     }
-    this.#queue.splice(from, 0, entry);
+    const moment = this.#queue[from];
+    if (moment?.at === entry.at) moment.events.push(entry);
+    else this.#queue.splice(from, 0, { at: entry.at, events: [entry], done: 0 });
     return {
       cancel: () => {
         entry.run = () => {};
@@ -69,9 +71,11 @@ export class World implements Clock {
     const end = this.#now + ms;
     for (let next = this.#queue.at(-1); next !== undefined; next = this.#queue.at(-1)) {
       if (next.at > end) break;
-      this.#queue.pop();
+      const event = next.events[next.done];
+      next.done += 1;
+      if (next.done === next.events.length) this.#queue.pop();
       this.#now = next.at;
-      next.run();
+      event?.run();
     }
     this.#now = end;
   }

@@ -112,6 +112,7 @@ const HELLO = encodeHello({
   versionOldest: 2,
   features: 0,
   streamsMax: 100,
+  idleStreamsMax: 100,
   callsMax: 100,
 });
 
