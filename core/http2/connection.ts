@@ -29,6 +29,7 @@ import {
 import { BlockReader } from "./hpack.ts";
 import { writeTableSize } from "./hpack-writer.ts";
 import { Http2Stream, STREAM_WINDOW_BYTES, type StreamHandler } from "./http2-stream.ts";
+import { Liveness } from "./liveness.ts";
 import { PeerBudget } from "./peer-budget.ts";
 
 export interface ConnectionOwner {
@@ -121,6 +122,7 @@ export class Http2Connection {
   #isDraining = false;
   #hasLeft = false;
   readonly #budget: PeerBudget;
+  readonly #liveness: Liveness;
   #ownResets = 0;
   /** The server has turned a request away because of the connection as a whole. */
   #isOverstrained = false;
@@ -139,6 +141,7 @@ export class Http2Connection {
     this.#writer = new FrameWriter(conn, options.flushSoon);
     this.#isPrefaceRead = !options.isServer;
     this.#budget = new PeerBudget(options.now());
+    this.#liveness = new Liveness(options.now());
   }
 
   get size(): number {
@@ -196,6 +199,25 @@ export class Http2Connection {
     if (streamsMax === this.#ownStreamsMax) return;
     this.#ownStreamsMax = streamsMax;
     this.#writer.settings([SETTING.streamsMax, streamsMax]);
+  }
+
+  /**
+   * Called periodically. Returns true if the peer has stopped while a stream is watched. The probe is an empty SETTINGS
+   * frame, which every peer acknowledges: gRPC servers close a quiet connection that is pinged within five minutes.
+   */
+  isLifeless(now: number): boolean {
+    if (this.#isOver) return false;
+    const verdict = this.#liveness.check(now, () => this.#hasWatched);
+    if (verdict === "probe") this.#writer.settings([]);
+    return verdict === "lifeless";
+  }
+
+  get #hasWatched(): boolean {
+    let hasWatched = false;
+    this.#streams.each(({ handler }) => {
+      hasWatched ||= handler.isWatched === true;
+    });
+    return hasWatched;
   }
 
   open(handler: StreamHandler): Http2Stream {
@@ -336,6 +358,7 @@ export class Http2Connection {
 
   /** Reads complete frames. Returns the offset after the last one. */
   read(at: number, end: number): number {
+    this.#liveness.hear();
     if (!this.#isPrefaceRead) {
       if (end - at < PREFACE.length) return at;
       this.#isPrefaceRead = true;

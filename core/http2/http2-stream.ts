@@ -2,6 +2,8 @@
 
 /** Uses a stream. Data, and header fields in `block`, are only valid during the call. */
 export interface StreamHandler {
+  /** The stream must end if the peer shows no sign of life. */
+  readonly isWatched?: boolean;
   /** Called for the head, for 1xx heads before it, and for trailers. */
   onHeaders(isLast: boolean): void;
   onData(at: number, end: number, isLast: boolean): void;

@@ -122,14 +122,7 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     attempt.follow?.(stream);
     if (!isTunnel && (place.isHttp2 || isGrpc())) {
       if (head.authority === head.authorityEnd) supplyAuthority(place.instance);
-      this.#http2PoolOf(place.target).start(
-        stream,
-        word,
-        body,
-        end,
-        attempt,
-        hasDeadline || head.isGrpc,
-      );
+      this.#http2PoolOf(place.target).start(stream, word, body, end, attempt, hasDeadline);
     } else {
       const served = this.#openServed(stream, word, place, attempt, extension);
       served.isPatient = hasDeadline;

@@ -10,6 +10,7 @@ import { section } from "../http/field-lines.ts";
 import { head } from "../http/head.ts";
 import { type ConnectionOwner, Http2Connection, STREAMS_MAX } from "../http2/connection.ts";
 import { CODE } from "../http2/frames.ts";
+import { LIFELESS_MS } from "../http2/liveness.ts";
 import type { Conn, ConnHandler, SocketError } from "../sockets.ts";
 import { FLAG_END } from "../stream/frames.ts";
 import type { Stream } from "../stream/stream.ts";
@@ -61,10 +62,11 @@ export class Http2Pool<Target> {
     at: number,
     end: number,
     attempt: InboundAttempt,
-    isPatient: boolean,
+    hasDeadline: boolean,
   ): void {
     const served = new Http2UpstreamRequest(stream, this.name, attempt, this.#options.clock);
-    served.isPatient = isPatient;
+    served.hasDeadline = hasDeadline;
+    served.isPatient = hasDeadline || head.isGrpc;
     // nginx closes the whole connection when it gets trailers, as it does for a large head.
     const isRisky = head.announcesTrailers || this.#isHeadLarge();
     const connection = this.#choose((word & FLAG_END) === 0, isRisky);
@@ -265,6 +267,7 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
 
   /** Fails requests whose response does not begin in time, and ends those that are answered but not read. */
   checkSilence(now: number, forMs: number): void {
+    if (this.isSettled && this.#http2.isLifeless(now)) this.#onLifeless();
     for (const served of this.#served.list()) {
       if (served.isUnread && now - served.movedAt > UNREAD_MS) served.endUnread();
       if (now - served.enteredAt > RECALL_MS) served.releaseCopy();
@@ -272,6 +275,14 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
       const message = `${this.#name} was silent for ${forMs} ms before its response`;
       served.fail(idleTimeout(message));
     }
+  }
+
+  /** Requests with timeouts of their own keep waiting. The connection closes with the last of them. */
+  #onLifeless(): void {
+    this.#isGoing = true;
+    const message = `${this.#name} has shown no sign of life for ${LIFELESS_MS} ms`;
+    const error = new GrapevineError("upstream_reset", message);
+    for (const served of this.#served.list()) if (served.isWatched) served.fail(error);
   }
 
   /** Closes the connection and fails its requests with `error`. */

@@ -72,6 +72,7 @@ export class Http2UpstreamRequest implements StreamEnd, StreamHandler {
   #informed: InformationalRate | undefined;
   /** Its caller decides how long to wait for the response. */
   isPatient = false;
+  hasDeadline = false;
   #hasHead = false;
   #isOver = false;
   #hasReadEnough = false;
@@ -101,6 +102,12 @@ export class Http2UpstreamRequest implements StreamEnd, StreamHandler {
 
   get hasHead(): boolean {
     return this.#hasHead;
+  }
+
+  /** A whole request has a timeout of its own, within which a busy instance may well be silent. */
+  get isWatched(): boolean {
+    if (this.#isOver) return false;
+    return this.#hasHead || (this.isPatient && (!this.hasDeadline || this.isSending));
   }
 
   /** Sends the request whose neutral head is in SCRATCH; its body begins at `at`. */

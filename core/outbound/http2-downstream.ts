@@ -6,6 +6,7 @@
 import { type ConnectionOwner, Http2Connection } from "../http2/connection.ts";
 import { CODE } from "../http2/frames.ts";
 import type { Http2Stream } from "../http2/http2-stream.ts";
+import { LIFELESS_MS } from "../http2/liveness.ts";
 import type { ProxyUser } from "../router/front.ts";
 import type { Requests } from "../router/requests.ts";
 import type { Timer } from "../seams.ts";
@@ -89,8 +90,12 @@ export class Http2Downstream implements ConnectionOwner {
     this.#connection.drain();
   }
 
-  /** Ends a connection that has had no requests for longer than the idle timeout. */
+  /** Ends a connection that has had no requests for longer than the idle timeout, or whose client has stopped. */
   onSweep(now: number): void {
+    if (this.#connection.isLifeless(now)) {
+      this.#onLifeless();
+      return;
+    }
     for (const request of this.#owner.unfinished) request.onSweep(now);
     this.#connection.makeRoomForIdle();
     if (this.#isInUse) this.#idleSince = now;
@@ -98,6 +103,13 @@ export class Http2Downstream implements ConnectionOwner {
     // Some clients do not answer pings.
     if (now - (this.#drainingSince ?? now) > PING_MS_MAX) this.#connection.leave();
     this.#closeIfDone();
+  }
+
+  #onLifeless(): void {
+    const message = `the client has shown no sign of life for ${LIFELESS_MS} ms`;
+    this.#context.onClientFault(this.#conn.remote, "request_timeout", message);
+    this.#close();
+    this.#onDone();
   }
 
   get #isInUse(): boolean {

@@ -91,6 +91,11 @@ export class Http2Request implements Caller, StreamHandler {
     stream.handler = this;
   }
 
+  /** Other clients stop reading for good reasons, such as a download that is paused. */
+  get isWatched(): boolean {
+    return this.#isGrpc;
+  }
+
   /** Starts the request whose head is in `block`. */
   start(isLast: boolean): void {
     if (block.isTooLong) {
