@@ -1,7 +1,9 @@
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import * as https from "node:https";
 import * as net from "node:net";
 import { join } from "node:path";
+import { connect } from "node:tls";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "./example-certificate.ts";
 import { type AgentProcess, eventually, Fleet, freePort } from "./fleet.ts";
@@ -101,7 +103,8 @@ beforeAll(async () => {
   gateway = await fleet.agent("edge", {
     join: other.bind,
     args: ["--label", "gateway=true", "--data-threads", "2"],
-    env: INSPECTED,
+    // As on a minimal host, which has no configuration for OpenSSL.
+    env: { ...INSPECTED, OPENSSL_CONF: "/dev/null" },
   });
   const port = await fleet.server((request, response) => {
     const { host, "x-forwarded-proto": proto } = request.headers;
@@ -124,6 +127,14 @@ describe("a Gateway", () => {
       (answer) => answer[0] === 200,
     );
     expect(value).toEqual([200, `127.0.0.1:${ports.http} http`]);
+  });
+
+  it("selects HTTP/2 for a client that offers it", async () => {
+    const options = { port: ports.https, host: "127.0.0.1", servername: "www.example.org" };
+    const socket = connect({ ...options, ca: EXAMPLE_CERT, ALPNProtocols: ["h2", "http/1.1"] });
+    await once(socket, "secureConnect");
+    socket.destroy();
+    expect(socket.alpnProtocol).toBe("h2");
   });
 
   it("is served by data threads while the main thread is blocked", async () => {

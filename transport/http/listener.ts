@@ -178,7 +178,7 @@ export function createTlsListener(options: TlsListenerOptions): Promise<Replacea
         serveBytes(socket, server, options, tcpMode, { name, bytes: first });
       } else {
         socket.unshift(first);
-        decrypt(socket);
+        decrypt(socket, name);
       }
     });
   });

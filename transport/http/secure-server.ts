@@ -1,13 +1,17 @@
 /** Terminates TLS for a listener: connections arrive encrypted and are passed on in clear text. */
 import { constants } from "node:crypto";
 import type { Socket } from "node:net";
-import { createSecureContext, createServer, type SecureContext, type TLSSocket } from "node:tls";
+import { createServer, type Server, type TLSSocket, type TlsOptions } from "node:tls";
 import type { TlsEnd } from "../../core/tls/client-hello.ts";
 
-/** Certificate and key for a host name, as PEM; undefined if there is none. */
-export type CertificateFor = (
-  host: string,
-) => { readonly cert: string; readonly key: string } | undefined;
+/** As PEM. */
+interface KeyPair {
+  readonly cert: string;
+  readonly key: string;
+}
+
+/** Undefined if there is none. `host` is "" for clients that send no name, as when they dial an address. */
+export type CertificateFor = (host: string) => KeyPair | undefined;
 
 /** Whose certificates clients have to show. */
 export interface ClientCertificates {
@@ -18,61 +22,53 @@ export interface ClientCertificates {
 }
 
 const HANDSHAKE_TIMEOUT_MS = 10_000;
-const CONTEXTS_MAX = 256;
+const SERVERS_MAX = 256;
 /** In order of preference. */
 const HTTP_PROTOCOLS = ["h2", "http/1.1", "http/1.0"];
 
-/** Returns a function that accepts raw connections. `endFor` selects what handles one for this host. */
+/**
+ * Returns a function that accepts a raw connection, with the host name in its first message. `endFor`
+ * selects what handles a connection for this host.
+ */
 export function secureServer(
   certificateFor: CertificateFor,
   clients: ClientCertificates | undefined,
   endFor: (host: string) => TlsEnd | undefined,
   onSecure: (socket: TLSSocket, end: TlsEnd | undefined) => void,
-): (socket: Socket) => void {
+): (socket: Socket, host: string) => void {
   // Nothing depends on the result of an optional check. Without authorities, no signature is
   // verified; Node.js would report a wrong one as an error of the connection.
   const authorities = clients?.isOptional === false ? [...clients.authorities] : [];
   // A resumed session would skip the check of the client's certificate, which may have expired.
   const secureOptions = clients?.isOptional === false ? constants.SSL_OP_NO_TICKET : 0;
   const ca = clients === undefined ? {} : { ca: authorities, secureOptions };
-  const contexts = new Map<string, SecureContext>();
-  const contextFor = (host: string): SecureContext | undefined => {
-    const found = certificateFor(host.toLowerCase());
-    if (found === undefined) return undefined;
-    const known = contexts.get(found.cert);
-    if (known !== undefined) return known;
-    // Drops the contexts of certificates that have been renewed.
-    if (contexts.size >= CONTEXTS_MAX) contexts.clear();
-    const context = createSecureContext({ ...found, ...ca });
-    contexts.set(found.cert, context);
-    return context;
-  };
   const endOf = (name: string | false | null) => endFor((name || "").toLowerCase());
-  const server = createServer(
-    {
-      handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
-      requestCert: clients !== undefined,
-      rejectUnauthorized: clients?.isOptional === false,
-      ALPNCallback: ({ servername, protocols }) => selectProtocol(endOf(servername), protocols),
-      SNICallback: (host, done) => {
-        const context = contextFor(host);
-        if (context === undefined) done(new Error(`no certificate for ${host}`));
-        else done(null, context);
-      },
-    },
-    (socket) => onSecure(socket, endOf(socket.servername)),
-  );
-  server.on("tlsClientError", (_error, socket) => socket.destroy());
-  let fallbackCert: string | undefined;
-  return (socket) => {
-    // For clients that send no host name, such as those that dial an IP address.
-    const fallback = certificateFor("");
-    // No client could resume its session with a new context.
-    if (fallback !== undefined && fallback.cert !== fallbackCert) {
-      fallbackCert = fallback.cert;
-      server.setSecureContext({ ...fallback, ...ca });
-    }
-    server.emit("connection", socket);
+  const options: TlsOptions = {
+    ...ca,
+    handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
+    requestCert: clients !== undefined,
+    rejectUnauthorized: clients?.isOptional === false,
+    ALPNCallback: ({ servername, protocols }) => selectProtocol(endOf(servername), protocols),
+  };
+  // Each certificate has a server of its own, because an SNICallback loses the selected protocol
+  // (ALPN) in TLS 1.3 on hosts without an openssl.cnf.
+  const servers = new Map<string, Server>();
+  const serverFor = ({ cert, key }: KeyPair): Server => {
+    const known = servers.get(cert);
+    if (known !== undefined) return known;
+    // Drops the servers of certificates that have been renewed.
+    if (servers.size >= SERVERS_MAX) servers.clear();
+    const server = createServer({ ...options, cert, key }, (socket) =>
+      onSecure(socket, endOf(socket.servername)),
+    );
+    server.on("tlsClientError", (_error, socket) => socket.destroy());
+    servers.set(cert, server);
+    return server;
+  };
+  return (socket, host) => {
+    const pair = certificateFor(host.toLowerCase());
+    if (pair === undefined) socket.destroy();
+    else serverFor(pair).emit("connection", socket);
   };
 }
 
