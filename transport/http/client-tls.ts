@@ -28,7 +28,9 @@ export function connectSecurely(options: net.NetConnectOpts, tls: ExternalTls): 
     ...(subjectAltNames.length === 0 ? {} : { checkServerIdentity }),
   });
   // Not among the options that TLS passes on.
-  return socket.setNoDelay(options.noDelay).setKeepAlive(options.keepAlive);
+  return socket
+    .setNoDelay(options.noDelay)
+    .setKeepAlive(options.keepAlive, options.keepAliveInitialDelay);
 }
 
 function contextOf(tls: ExternalTls): SecureContext {
