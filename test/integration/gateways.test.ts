@@ -103,7 +103,7 @@ beforeAll(async () => {
   gateway = await fleet.agent("edge", {
     join: other.bind,
     args: ["--label", "gateway=true", "--data-threads", "2"],
-    // As on a minimal host, which has no configuration for OpenSSL.
+    // Without a configuration, as on a minimal host, OpenSSL asks more clients for another key share.
     env: { ...INSPECTED, OPENSSL_CONF: "/dev/null" },
   });
   const port = await fleet.server((request, response) => {
@@ -129,9 +129,10 @@ describe("a Gateway", () => {
     expect(value).toEqual([200, `127.0.0.1:${ports.http} http`]);
   });
 
-  it("selects HTTP/2 for a client that offers it", async () => {
+  it("selects HTTP/2 for a client that offers it, also after a HelloRetryRequest", async () => {
     const options = { port: ports.https, host: "127.0.0.1", servername: "www.example.org" };
-    const socket = connect({ ...options, ca: EXAMPLE_CERT, ALPNProtocols: ["h2", "http/1.1"] });
+    const offer = { ecdhCurve: "X448:X25519", ALPNProtocols: ["h2", "http/1.1"] };
+    const socket = connect({ ...options, ...offer, ca: EXAMPLE_CERT });
     await once(socket, "secureConnect");
     socket.destroy();
     expect(socket.alpnProtocol).toBe("h2");

@@ -51,7 +51,7 @@ export function secureServer(
     ALPNCallback: ({ servername, protocols }) => selectProtocol(endOf(servername), protocols),
   };
   // Each certificate has a server of its own, because an SNICallback loses the selected protocol
-  // (ALPN) in TLS 1.3 on hosts without an openssl.cnf.
+  // (ALPN) when the client has to repeat its hello (HelloRetryRequest).
   const servers = new Map<string, Server>();
   const serverFor = ({ cert, key }: KeyPair): Server => {
     const known = servers.get(cert);
