@@ -16,7 +16,8 @@ import { type Subject, startGrapevine, startHaproxy, startNginx } from "./subjec
 const DEFAULT_ROUNDS = 5;
 const DEFAULT_SECONDS = 2;
 /** For each shape. V8 needs longer than HAProxy, which only has to connect. */
-const WARM_UP_SECONDS = 5;
+const WARM_UP_SECONDS = 7;
+const PEER_WARM_UP_SECONDS = 2;
 /** Debian's packages of the programs. */
 const PACKAGES = { nginx: "nginx", haproxy: "haproxy", wrk: "wrk", h2load: "nghttp2-client" };
 
@@ -39,7 +40,7 @@ export async function run(options: BenchOptions): Promise<Outcome> {
   for (const shape of shapes) {
     options.progress(`warming up: ${shape.title}`);
     await sendLoad(shape, pairFor(shape, own).port, WARM_UP_SECONDS);
-    await sendLoad(shape, pairFor(shape, peer).port, 2);
+    await sendLoad(shape, pairFor(shape, peer).port, PEER_WARM_UP_SECONDS);
   }
   const measurements = new Measurements();
   const rounds = options.rounds ?? DEFAULT_ROUNDS;
@@ -70,8 +71,11 @@ async function measure(
   { name, port, pids }: Pair,
   seconds: number,
 ): Promise<void> {
-  const before = cpuMicros(pids);
-  const completed = await sendLoad(shape, port, seconds);
+  let before = 0;
+  const completed = await sendLoad(shape, port, seconds, () => {
+    before = cpuMicros(pids);
+  });
+  if (completed === 0) throw new Error(`${shape.title}: ${name} has answered nothing`);
   const cpuUs = (cpuMicros(pids) - before) / completed;
   measurements.add(name, { case: shape.title, unit: "CPU µs/request", better: "lower" }, cpuUs);
   measurements.add(

@@ -29,30 +29,50 @@ export const SHAPES: readonly Shape[] = [
 export const RESPONSE = String(BODIES[0]);
 export const IN_FLIGHT = 64;
 export const HTTP2_CONNECTIONS = 4;
+/** In a short run, 64 handshakes would weigh as much as thousands of requests. */
+const HANDSHAKES_SECONDS = 1;
 const CHECK = fileURLToPath(new URL("check.lua", import.meta.url));
 
-/** Returns the number of responses. */
-export async function sendLoad(shape: Shape, port: number, seconds: number): Promise<number> {
+/** Returns the number of responses since it has called `onCounting`. */
+export async function sendLoad(
+  shape: Shape,
+  port: number,
+  seconds: number,
+  onCounting = () => {},
+): Promise<number> {
   const url = `${shape.isSecure ? "https" : "http"}://127.0.0.1:${port}${shape.path ?? "/"}`;
   const { completed, isRight, output } = await (shape.isHttp2
-    ? runH2load(url, seconds)
-    : runWrk(shape, url, seconds));
-  if (isRight && completed > 0) return completed;
-  throw new Error(`${shape.title}: wrong or missing responses from ${url}:\n${output}`);
+    ? runH2load(url, seconds, onCounting)
+    : runWrk(shape, url, seconds, onCounting));
+  if (isRight) return completed;
+  throw new Error(`${shape.title}: wrong responses from ${url}:\n${output}`);
 }
 
-async function runWrk({ closes, postBytes = 0 }: Shape, url: string, seconds: number) {
-  const { stdout: output } = await promisify(execFile)("wrk", [
-    ...["-t1", `-c${IN_FLIGHT}`, `-d${seconds}`, "-s", CHECK, "-H", `Host: ${SERVICE_HOST}`],
+async function runWrk(shape: Shape, url: string, seconds: number, onCounting: () => void) {
+  const { closes, postBytes = 0, isSecure } = shape;
+  const skippedSeconds = isSecure ? HANDSHAKES_SECONDS : 0;
+  const running = promisify(execFile)("wrk", [
+    ...[
+      "-t1",
+      `-c${IN_FLIGHT}`,
+      `-d${skippedSeconds + seconds}`,
+      "-s",
+      CHECK,
+      "-H",
+      `Host: ${SERVICE_HOST}`,
+    ],
     ...(closes ? ["-H", "Connection: close"] : []),
-    ...[url, "--", RESPONSE, `${postBytes}`],
+    ...[url, "--", RESPONSE, `${postBytes}`, `${skippedSeconds}`],
   ]);
+  running.child.stdout?.once("data", onCounting);
+  const { stdout: output } = await running;
   const [, completed, failed] = /^completed (\d+), failed (\d+)$/m.exec(output) ?? [];
   return { completed: Number(completed), isRight: failed === "0", output };
 }
 
 /** h2load does not show bodies, so only their total length is checked. */
-async function runH2load(url: string, seconds: number) {
+async function runH2load(url: string, seconds: number, onCounting: () => void) {
+  onCounting();
   const { stdout: output } = await promisify(execFile)("h2load", [
     ...[`-c${HTTP2_CONNECTIONS}`, `-m${IN_FLIGHT / HTTP2_CONNECTIONS}`, `-D${seconds}`],
     ...["-H", `:authority: ${SERVICE_HOST}`, url],
