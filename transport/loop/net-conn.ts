@@ -17,6 +17,7 @@ import { type AcceptedSocket, asSocket, BareSocket } from "./bare-socket.ts";
 import { type Epoll, epollInUse, inputError, systemError, type Watched } from "./epoll.ts";
 import { interceptWriteErrors, writeByNode } from "./node-writes.ts";
 import { Rest } from "./rest.ts";
+import { shareReads } from "./shared-reads.ts";
 import { currentTurn, flushAtTurnEnd, throwLater } from "./turn-end.ts";
 
 /** The size of one body frame: a longer read would always leave a short frame over. */
@@ -264,10 +265,13 @@ class NetConn implements Conn, Watched {
   }
 
   fallBack(socket: net.Socket): net.Socket {
-    socket.on("data", (chunk: Buffer) => {
+    const onInput = (chunk: Buffer) => {
       memory.set(chunk, READ + this.#rest.length);
       this.#input(chunk.length);
-    });
+      return !this.#isPaused;
+    };
+    socket.on("data", onInput);
+    if (socket instanceof TLSSocket) shareReads(socket, onInput);
     return socket;
   }
 

@@ -7,10 +7,10 @@ import type { Socket } from "node:net";
 const shared = Buffer.allocUnsafeSlow(128 * 1024);
 
 /**
- * Passes further input to `onInput` instead of "data" events; it is only valid during the call. Has no effect if input
- * waits in the socket, or if this version of Node works differently.
+ * Passes further input to `onInput` instead of "data" events; it is only valid during the call. If that returns false,
+ * reading stops until `resume`. Has no effect if input waits in the socket, or if this version of Node works differently.
  */
-export function shareReads(socket: Socket, onInput: (chunk: Buffer) => void): void {
+export function shareReads(socket: Socket, onInput: (chunk: Buffer) => unknown): void {
   const { _handle: handle } = socket as unknown as {
     readonly _handle?: { useUserBuffer?(buffer: Buffer): void } | null;
   };

@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import net from "node:net";
+import tls from "node:tls";
 import { afterEach, expect, it, vi } from "vitest";
 import { buffer, readText, SCRATCH, SCRATCH_BYTES, writeText } from "../../../core/bytes/arena.ts";
 import type { Conn, ConnHandler } from "../../../core/sockets.ts";
@@ -9,6 +10,7 @@ import { Epoll } from "../../../transport/loop/epoll.ts";
 import { acceptConn, dialConn } from "../../../transport/loop/net-conn.ts";
 import { createNetDialer } from "../../../transport/loop/net-dialer.ts";
 import { flushAtTurnEnd } from "../../../transport/loop/turn-end.ts";
+import { EXAMPLE_CERT, EXAMPLE_KEY } from "../../integration/example-certificate.ts";
 import { eventually, portOf } from "../http/rig.ts";
 
 const SENT_BYTES = 2_000_000;
@@ -68,6 +70,49 @@ it("a connection that is read in small steps buffers no more than one read", asy
   client.write(Buffer.alloc(SENT_BYTES));
   await eventually(() => used === SENT_BYTES, 10_000);
   expect(most).toBeLessThan(130_000);
+  client.destroy();
+  server.close();
+});
+
+it("input through TLS gets no buffers of its own, waits during pauses, and precedes the end", async () => {
+  const sent = Buffer.alloc(3 * SENT_BYTES, "abcdefg");
+  const received: Buffer[] = [];
+  const ended = Promise.withResolvers<void>();
+  let conn: Conn | undefined;
+  let most = 0;
+  let chunks = 0;
+  const handler: ConnHandler = {
+    ...ignore,
+    onData: (at, end) => {
+      const next = Math.min(end, at + STEP_BYTES);
+      received.push(Buffer.from(buffer.subarray(at, next)));
+      most = Math.max(most, end - at);
+      conn?.pause();
+      setImmediate(() => conn?.resume());
+      return next;
+    },
+    onEnd: () => ended.resolve(),
+    onClose: ended.reject,
+  };
+  const options = { cert: EXAMPLE_CERT, key: EXAMPLE_KEY, allowHalfOpen: true };
+  const server = tls.createServer(options, (socket) => {
+    conn = acceptConn(socket, handler);
+    socket.on("data", () => {
+      chunks += 1;
+    });
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const client = tls.connect({
+    port: portOf(server),
+    host: "127.0.0.1",
+    rejectUnauthorized: false,
+  });
+  client.end(sent);
+  await ended.promise;
+  expect(Buffer.concat(received).equals(sent)).toBe(true);
+  expect(most).toBeLessThan(200_000);
+  expect(chunks).toBe(0);
+  conn?.close();
   client.destroy();
   server.close();
 });
