@@ -39,7 +39,9 @@ export function entryOf(
   mode: ListenerMode,
   serverName: string | undefined,
 ): GatewayEntry | undefined {
-  return mode.kind === "gateway" ? { ...mode.entry(), serverName } : undefined;
+  if (mode.kind !== "gateway") return undefined;
+  const { table, scheme } = mode.entry();
+  return { table, scheme, serverName };
 }
 
 /**

@@ -2,6 +2,7 @@
  * Routes requests that enter through Gateways: first the most specific listener for the host, then
  * the most specific hostname of its routes with a match, then the best match.
  */
+import { memoize } from "../../core/collections/memoize.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type {
   DirectAnswer,
@@ -44,6 +45,13 @@ interface OpenListener {
   readonly hosts: readonly HostTable<RuleTable>[];
 }
 
+/** Where the requests for a host go. */
+interface HostPlace {
+  readonly listener: Listener | undefined;
+  /** In order of precedence. */
+  readonly tables: readonly RuleTable[];
+}
+
 const MISDIRECTED: DirectAnswer = {
   kind: "answer",
   note: { rule: null, nextBest: null, why: null, headers: {} },
@@ -65,6 +73,9 @@ function wireOf({ listener }: OpenListener): GatewayPort["wire"] {
 class PortTable implements RouteTable {
   readonly kind = "http";
   readonly #listeners: readonly OpenListener[];
+  /** By authority, so that a request does not search all hostnames. */
+  readonly #placeOf = memoize((authority) => this.#findPlace(hostOf(authority)));
+  readonly #listenerOfServer = memoize((name) => this.#listenerFor(name));
 
   constructor(listeners: readonly OpenListener[]) {
     this.#listeners = listeners.toSorted((one, other) =>
@@ -74,7 +85,7 @@ class PortTable implements RouteTable {
 
   decide(request: RoutedRequest): RouteDecision {
     if (this.#isMisdirected(request)) return MISDIRECTED;
-    for (const table of this.#tablesFor(request)) {
+    for (const table of this.#placeOf(request.authority).tables) {
       const decision = table.decideMatched(request);
       if (decision !== undefined) return decision;
     }
@@ -83,7 +94,7 @@ class PortTable implements RouteTable {
 
   preview(request: RoutedRequest): RoutePreview {
     const decidedBy: string[] = [];
-    for (const table of this.#tablesFor(request)) {
+    for (const table of this.#placeOf(request.authority).tables) {
       const preview = table.preview(request);
       decidedBy.push(...preview.decidedBy);
       if (preview.rule !== null) return { ...preview, decidedBy };
@@ -96,8 +107,8 @@ class PortTable implements RouteTable {
    */
   #isMisdirected({ authority, serverName }: RoutedRequest): boolean {
     if (serverName === undefined) return false;
-    const meant = this.#listenerFor(hostOf(authority));
-    return meant !== undefined && meant.host !== this.#listenerFor(serverName)?.host;
+    const meant = this.#placeOf(authority).listener;
+    return meant !== undefined && meant.host !== this.#listenerOfServer(serverName)?.host;
   }
 
   #listenerFor(host: string): Listener | undefined {
@@ -108,14 +119,14 @@ class PortTable implements RouteTable {
    * The listeners with the most specific match for this host; several Gateways may have the same
    * one.
    */
-  #tablesFor({ authority }: RoutedRequest): readonly RuleTable[] {
-    const host = hostOf(authority);
+  #findPlace(host: string): HostPlace {
     const best = this.#listenerFor(host);
-    return this.#listeners
+    const tables = this.#listeners
       .filter(({ listener }) => listener.host === best?.host)
       .flatMap(({ hosts }) => hosts.filter((each) => hostFits(each.host, host)))
       .sort((one, other) => compareHosts(one.host, other.host))
       .map(({ table }) => table);
+    return { listener: best, tables };
   }
 }
 
