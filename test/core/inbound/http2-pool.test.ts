@@ -1,6 +1,6 @@
 /** Requests to instances that speak HTTP/2, and share connections to them. */
 import { describe, expect, it } from "vitest";
-import { CODE, END_HEADERS, END_STREAM, FRAME, SETTING } from "../../../core/http2/frames.ts";
+import { ACK, CODE, END_HEADERS, END_STREAM, FRAME, SETTING } from "../../../core/http2/frames.ts";
 import { serviceKey } from "../../../core/names.ts";
 import { type Frame, Http2Peer, u32 } from "../../../sim/wire/http2-peer.ts";
 import type { SimSocket } from "../../../sim/wire/socket.ts";
@@ -41,6 +41,7 @@ class Instance {
 
   #onFrame({ type, flags, stream, payload }: Frame): void {
     const isLast = (flags & END_STREAM) !== 0;
+    if (type === FRAME.settings && flags !== ACK) this.peer.send(type, ACK, 0);
     if (type === FRAME.reset) this.resets.push(stream);
     if (type === FRAME.window && stream > 0) this.grantedBytes += payload.readUInt32BE(0);
     if (type === FRAME.headers) {
