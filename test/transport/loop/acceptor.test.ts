@@ -216,10 +216,14 @@ it.runIf(isLinux).each([
     nodeSockets: vi.spyOn(Epoll.prototype, "takeOver"),
     conversions: vi.spyOn(BareSocket.prototype, "toSocket"),
     timers: vi.spyOn(globalThis, "setInterval"),
+    writes: vi.spyOn(Epoll.prototype, "write"),
     closes: vi.spyOn(BareSocket.prototype, "close"),
   };
   for (let count = 0; count < requests; count += 1) await ask();
   expect(spies.closes).toHaveBeenCalledTimes(requests);
+  // Only a last response waits for the end, with which it shares a packet.
+  const waiting = spies.writes.mock.calls.filter(([, , , isMoreDue]) => isMoreDue === true);
+  expect(waiting).toHaveLength(field === "" ? 0 : requests);
   expect(spies.conversions).not.toHaveBeenCalled();
   // On a slow machine, the connection to the instance and the listener's timer may be renewed.
   expect(spies.nodeSockets.mock.calls.length).toBeLessThan(requests / 2);
