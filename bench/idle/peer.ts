@@ -24,7 +24,7 @@ const AT_ONCE = 100;
 const ROUND_MS = 25;
 const GRPC = { "content-type": "application/grpc" };
 const UPGRADE = "Connection: Upgrade\r\nUpgrade: websocket\r\n";
-const get = (fields: string) => `GET / HTTP/1.1\r\nHost: web.mesh\r\n${fields}\r\n`;
+const get = (fields: string) => `GET / HTTP/1.1\r\nHost: localhost\r\n${fields}\r\n`;
 const OPENINGS = {
   websocket: get(UPGRADE),
   events: get("Accept: text/event-stream\r\n"),
