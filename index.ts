@@ -13,5 +13,13 @@ export type {
   Ref,
 } from "./core/actors/definition.ts";
 export { defineActor, tell, withOptions } from "./core/actors/definition.ts";
+export type {
+  Collection,
+  DurableActorDefinition,
+  DurableContext,
+  DurableOptions,
+  ListOptions,
+  ReminderOptions,
+} from "./core/actors/durable/api.ts";
 export { RemoteError } from "./core/actors/remote-error.ts";
 export { GrapevineError } from "./core/errors.ts";

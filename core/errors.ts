@@ -9,6 +9,9 @@
 /** "no": it certainly did not run. "unknown": it may have run. */
 export type Executed = "no" | "unknown";
 
+/** For a call to a durable actor. "no": its turn was certainly not stored. */
+export type Saved = "no" | "unknown";
+
 interface CatalogueRow {
   /** HTTP status of the error response. */
   readonly status: number;
@@ -55,6 +58,17 @@ export const REQUEST_ERRORS = {
   unknown_method: row(404, "no", false),
   actor_failed: row(500, "no", false),
   handler_error: row(500, "unknown", false),
+  state_conflict: row(409, "unknown", true),
+  state_invalid: row(500, "unknown", false),
+  state_too_new: row(503, "no", true),
+  idempotency_conflict: row(422, "no", false),
+  store_unavailable: row(503, "no", true),
+  store_missing: row(503, "no", false),
+  store_mismatch: row(503, "no", false),
+  store_damaged: row(500, "no", false),
+  store_full: row(507, "no", false),
+  store_sealed: row(503, "no", false),
+  store_unsupported: row(500, "no", false),
   internal: row(500, "unknown", false),
 } as const;
 
@@ -89,6 +103,8 @@ export type LocalErrorCode = keyof typeof LOCAL_ERRORS;
 export interface GrapevineErrorOptions {
   readonly cause?: unknown;
   readonly executed?: Executed;
+  /** Default as `executed`. */
+  readonly saved?: Saved;
   readonly retryable?: boolean;
 }
 
@@ -96,6 +112,7 @@ export class GrapevineError extends Error {
   /** The short code, as used on the wire. */
   readonly short: RequestErrorCode | LocalErrorCode;
   readonly executed: Executed;
+  readonly saved: Saved;
   readonly retryable: boolean;
   readonly overloaded: boolean;
   /** HTTP status for request errors, 0 for local ones. */
@@ -113,6 +130,7 @@ export class GrapevineError extends Error {
       ? REQUEST_ERRORS[short]
       : undefined;
     this.executed = options.executed ?? known?.executed ?? "no";
+    this.saved = options.saved ?? this.executed;
     this.retryable = options.retryable ?? known?.retryable ?? false;
     this.overloaded = known?.overloaded ?? false;
     this.status = known?.status ?? 0;

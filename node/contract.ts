@@ -160,4 +160,6 @@ export interface NodeListener {
   onBreaker?(instance: InstanceView, state: BreakerState): void;
   /** A timer of an actor, or its onStop hook, threw. */
   onActorTimerFailed?(type: string, key: string, thrown: unknown): void;
+  /** Something has gone wrong with an actor that no caller is told, such as a lost one-way call. */
+  onActorProblem?(problem: Error): void;
 }

@@ -432,6 +432,7 @@ export class MeshNode<Instance extends LocalInstance> {
       onRecord: (record) => listener.onRecord(record),
       onChange: () => this.#publish(),
       onTimerFailed: (type, key, thrown) => listener.onActorTimerFailed?.(type, key, thrown),
+      onProblem: (problem) => listener.onActorProblem?.(problem),
       reference: (definition, key) => actors?.reference(definition, key),
       gate: new ActorGate({
         self: this.#settings.self,

@@ -4,9 +4,9 @@
  * message costs a system call.
  *
  *     message: frames, each u32 length of the rest | u8 type | u32 id | body
- *     1 call       u32 milliseconds left | the call       4 host       {types, instance?, pid, eager}
+ *     1 call       u32 milliseconds left | the call       4 host       {types, instance?, pid, eager, protocol?, storage?}
  *     2 reply      the result                             5 withdraw   nothing
- *     3 error      {code, message, executed, retryable}   6 release    [type, key]
+ *     3 error      {code, message, executed, saved, ...}  6 release    [type, key]
  *                                                         7 passivated [type, key]
  *
  * Calls and their answers: core/actors/wire.ts. Other bodies are MessagePack.
@@ -15,7 +15,7 @@ import type { RawData, WebSocket } from "ws";
 import { type ActorCall, CallTarget } from "../../core/actors/call.ts";
 import { Delays } from "../../core/actors/delays.ts";
 import { receiveCall } from "../../core/actors/link-call.ts";
-import { decodeCall, EMPTY_ANSWER } from "../../core/actors/wire.ts";
+import { decodeCall } from "../../core/actors/wire.ts";
 import { decode, encode } from "../../core/codec.ts";
 import { GrapevineError, isLocalErrorCode, isRequestErrorCode } from "../../core/errors.ts";
 import { type CallDone, CallTable } from "../../core/link/calls.ts";
@@ -25,6 +25,9 @@ import { isRecord } from "../../core/trust/fields.ts";
 
 /** Names the workload of the program when it connects. */
 export const WORKLOAD_FIELD = "grapevine-workload";
+/** In the agent's answer: the ACTOR_PROTOCOL that it speaks, and whether it is in development mode. */
+export const PROTOCOL_FIELD = "grapevine-actor-protocol";
+export const DEV_FIELD = "grapevine-dev";
 /** Path in the local API. */
 export const ACTORS_PATH = "/v1/actors";
 
@@ -55,6 +58,8 @@ export interface SocketListener {
   onCall(call: ActorCall): void;
   /** A frame other than call, reply and error. `respond` answers it, if it needs an answer. */
   onFrame(type: number, body: unknown, respond: CallDone): void;
+  /** A one-way call has failed after the other end was told that it had arrived. */
+  readonly report: (problem: GrapevineError) => void;
   /** The peer violated the protocol or stopped reading: the connection must be closed. */
   onViolation(rule: string): void;
 }
@@ -65,13 +70,16 @@ export class ActorSocket {
   readonly #clock: Clock;
   readonly #pending: CallTable;
   readonly #delays = new Delays();
+  readonly #graceMs: number;
   #nextId = 1;
   #parts: Buffer[] = [];
   #bytes = 0;
   #answering = 0;
   #isOver = false;
 
-  constructor(socket: WebSocket, clock: Clock, listener: SocketListener) {
+  /** `graceMs`: how long this end waits beyond a deadline for the other to explain it. */
+  constructor(socket: WebSocket, clock: Clock, listener: SocketListener, graceMs: number) {
+    this.#graceMs = graceMs;
     this.#socket = socket;
     this.#listener = listener;
     this.#clock = clock;
@@ -87,7 +95,7 @@ export class ActorSocket {
       return;
     }
     const id = this.#takeId();
-    this.#pending.add(id, 0, deadlineLeftMs, done);
+    this.#pending.add(id, 0, deadlineLeftMs + this.#graceMs, done);
     const head = this.#frame(FRAME.call, id, 4 + payload.length);
     head.writeUInt32BE(Math.ceil(deadlineLeftMs), HEADER_BYTES);
     head.set(payload, HEADER_BYTES + 4);
@@ -227,10 +235,9 @@ export class ActorSocket {
       peer: undefined,
       listener: "socket",
       respond,
+      report: this.#listener.report,
     });
-    if (call === undefined) return;
-    this.#listener.onCall(call);
-    if (head.oneWay) respond(undefined, EMPTY_ANSWER);
+    if (call !== undefined) this.#listener.onCall(call);
   }
 
   /** Sends the first answer and drops the rest. */
@@ -250,17 +257,18 @@ export class ActorSocket {
 /** For frames that need no answer. */
 function ignore(): void {}
 
-function encodeFailure({ short, message, executed, retryable }: GrapevineError): Uint8Array {
-  return encode({ code: short, message, executed, retryable });
+function encodeFailure({ short, message, executed, saved, retryable }: GrapevineError): Uint8Array {
+  return encode({ code: short, message, executed, saved, retryable });
 }
 
 function decodeFailure(body: Uint8Array): GrapevineError {
   const fields = decode(body);
   if (!isRecord(fields)) return new GrapevineError("internal", "received a malformed error");
-  const { code, message, executed, retryable } = fields;
+  const { code, message, executed, saved = executed, retryable } = fields;
   const text = typeof message === "string" ? message : "";
   const options = {
     executed: executed === "no" ? ("no" as const) : ("unknown" as const),
+    saved: saved === "no" ? ("no" as const) : ("unknown" as const),
     retryable: retryable === true,
   };
   if (typeof code === "string" && (isRequestErrorCode(code) || isLocalErrorCode(code))) {

@@ -9,15 +9,47 @@ import type { Serving, TurnScope } from "../../core/actors/activation.ts";
 
 const scopes = new AsyncLocalStorage<Serving>();
 
+/** The actors that made failed calls. A call may be rejected while any other code is running. */
+const origins = new WeakMap<object, Serving | undefined>();
+let isContaining = false;
+
 export function createScope(activation: Serving): TurnScope {
+  if (!isContaining) process.on("unhandledRejection", containRejection);
+  isContaining = true;
   const resource = scopes.run(activation, () => new AsyncResource("GrapevineActor"));
   return (run, method, self, args) => resource.runInAsyncScope(run, undefined, method, self, args);
+}
+
+export function currentActor(): Serving | undefined {
+  return scopes.getStore();
 }
 
 /**
  * The deadline of a nested call. One-way calls do not limit it, because no caller waits for them.
  */
-export function boundedDueAt(dueAt: number): number {
-  const served = scopes.getStore()?.serving;
+export function boundedDueAt(dueAt: number, origin: Serving | undefined): number {
+  const served = origin?.serving;
   return served === undefined || served.oneWay ? dueAt : Math.min(dueAt, served.dueAt);
+}
+
+/** Notes which actor, if any, made the call that has failed with this error. */
+export function attribute<Failure extends Error>(
+  error: Failure,
+  origin: Serving | undefined,
+): Failure {
+  origins.set(error, origin);
+  return error;
+}
+
+/** Reports the rejections of actors. For all others, the process behaves as without this listener. */
+function containRejection(reason: unknown): void {
+  const actor = origins.has(reason as object) ? origins.get(reason as object) : scopes.getStore();
+  if (actor !== undefined) {
+    scopes.exit(() => actor.onUnhandled(reason));
+    return;
+  }
+  if (process.listenerCount("unhandledRejection") > 1) return;
+  process.off("unhandledRejection", containRejection);
+  void Promise.reject(reason);
+  setImmediate(() => process.on("unhandledRejection", containRejection));
 }

@@ -7,9 +7,10 @@ import type { WebSocket } from "ws";
 import type { Actors } from "../../core/actors/actors.ts";
 import type { ActorCall, CallTarget } from "../../core/actors/call.ts";
 import { actorTypeOf, parseActorType } from "../../core/actors/definition.ts";
+import { hostTags, type Storage } from "../../core/actors/host-tags.ts";
 import type { ActorBackend, Hosting } from "../../core/actors/hostings.ts";
 import { callPayload } from "../../core/actors/payload.ts";
-import { ANSWER_NOT_OWNER } from "../../core/actors/wire.ts";
+import { ANSWER_NOT_OWNER, GRACE_MS } from "../../core/actors/wire.ts";
 import { encode } from "../../core/codec.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { ACTIVATIONS_MAX, ACTOR_HOSTINGS_PER_AGENT_MAX } from "../../core/limits.ts";
@@ -25,11 +26,14 @@ export interface ActorSessionOptions {
   readonly clock: Clock;
   readonly agentName: string;
   readonly log: Logger;
+  /** In development mode, programs create a store that is missing. */
+  readonly isDev?: boolean;
   /** Resolves once this agent knows the mesh: until then it would claim to own every actor. */
   readonly joined: Promise<unknown>;
 }
 
 const POLICY_VIOLATION = 1008;
+const STORE_IDENTITY = /^[\w@.-]{1,64}$/;
 const NO_KEYS: ReadonlyMap<string, number> = new Map();
 
 export class ActorSession implements ActorBackend, SocketListener {
@@ -42,13 +46,17 @@ export class ActorSession implements ActorBackend, SocketListener {
   readonly #keys = new Map<ServiceKey, Map<string, number>>();
   #keyCount = 0;
   #isOver = false;
+  /** The program speaks ACTOR_PROTOCOL. */
+  #isCurrent = false;
+  readonly report: SocketListener["report"];
 
   /** `workload`: the workload on whose behalf the program calls; "" if it names none. */
   constructor(client: WebSocket, options: ActorSessionOptions, workload: string) {
     this.#client = client;
     this.#workload = workload;
     this.#options = options;
-    this.#socket = new ActorSocket(client, options.clock, this);
+    this.report = options.actors.report;
+    this.#socket = new ActorSocket(client, options.clock, this, GRACE_MS.host);
   }
 
   get isHosting(): boolean {
@@ -74,7 +82,7 @@ export class ActorSession implements ActorBackend, SocketListener {
       this.#options.actors.router.rehome(call, this);
       return;
     }
-    const payload = callPayload(call, now);
+    const payload = callPayload(call, now, this.#isCurrent);
     if (payload instanceof GrapevineError) {
       call.fail(payload);
       return;
@@ -86,7 +94,8 @@ export class ActorSession implements ActorBackend, SocketListener {
     }
     this.#socket.call(payload, call.dueAt - now, (error, reply) => {
       this.#countCall(target, -1);
-      if (error !== undefined) call.fail(error);
+      if (error?.short === "state_too_new") this.#options.actors.router.onOutdated(call, error);
+      else if (error !== undefined) call.fail(error);
       else if (reply === undefined || reply[0] === ANSWER_NOT_OWNER) {
         this.#options.actors.router.rehome(call, this);
       } else call.answer(reply);
@@ -154,7 +163,14 @@ export class ActorSession implements ActorBackend, SocketListener {
 
   #host(body: unknown): { readonly instance: string } {
     const { actors, agentName, log } = this.#options;
-    const { types, instance: wanted, pid, eager: given } = isRecord(body) ? body : {};
+    const {
+      types,
+      instance: wanted,
+      pid,
+      eager: given,
+      protocol,
+      storage,
+    } = isRecord(body) ? body : {};
     const eager: readonly unknown[] = Array.isArray(given) ? given : [];
     if (!Array.isArray(types) || types.length > ACTOR_HOSTINGS_PER_AGENT_MAX) {
       throw new GrapevineError("invalid_argument", "types must be a list of actor types");
@@ -173,10 +189,12 @@ export class ActorSession implements ActorBackend, SocketListener {
     const instance = wanted ?? actors.hostings.freeId(agentName, services);
     const address = typeof pid === "number" && Number.isSafeInteger(pid) ? `pid ${pid}` : "";
     const hostings: Hosting[] = [];
+    this.#isCurrent = typeof protocol === "number";
     try {
       for (const service of services) {
         const rebalance = eager.includes(actorTypeOf(service)) ? "eager" : "idle";
-        const choice = { service, id: instance, address, backend: this, rebalance } as const;
+        const tags = hostTags(this.#isCurrent, readStorage(storage, actorTypeOf(service)));
+        const choice = { service, id: instance, address, backend: this, rebalance, tags } as const;
         hostings.push(actors.hostings.add(choice));
       }
     } catch (error) {
@@ -219,4 +237,16 @@ export class ActorSession implements ActorBackend, SocketListener {
   #forget(service: ServiceKey, key: string): void {
     if (this.#keys.get(service)?.delete(key) === true) this.#keyCount -= 1;
   }
+}
+
+/** `storage` lists the durable types of a program, as [type, store, version]. */
+function readStorage(storage: unknown, type: string): Storage | undefined {
+  const rows: readonly unknown[] = Array.isArray(storage) ? storage : [];
+  const row = rows.find((each): each is unknown[] => Array.isArray(each) && each[0] === type);
+  if (row === undefined) return undefined;
+  const [, store, version] = row;
+  if (typeof store === "string" && STORE_IDENTITY.test(store) && Number.isSafeInteger(version)) {
+    return { store, version: version as number };
+  }
+  throw new GrapevineError("invalid_argument", `the store or version of ${type} is malformed`);
 }

@@ -7,7 +7,13 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import { WebSocketServer } from "ws";
-import { MESSAGE_BYTES_MAX, WORKLOAD_FIELD } from "../actors/actor-socket.ts";
+import { ACTOR_PROTOCOL } from "../../core/actors/wire.ts";
+import {
+  DEV_FIELD,
+  MESSAGE_BYTES_MAX,
+  PROTOCOL_FIELD,
+  WORKLOAD_FIELD,
+} from "../actors/actor-socket.ts";
 import { ActorSession, type ActorSessionOptions } from "./actor-session.ts";
 import { closeClients } from "./close-clients.ts";
 import { ApiError } from "./problem.ts";
@@ -32,6 +38,12 @@ export class ActorSessions {
 
   constructor(options: ActorSessionsOptions) {
     this.#options = options;
+    this.#server.on("headers", (fields) => {
+      fields.push(
+        `${PROTOCOL_FIELD}: ${ACTOR_PROTOCOL}`,
+        `${DEV_FIELD}: ${options.isDev === true}`,
+      );
+    });
   }
 
   /** Takes over the connection; throws an ApiError if it cannot. */

@@ -37,6 +37,13 @@ export const OTHER_VARIABLES: Readonly<Record<string, OtherVariable>> = {
     fallback: "set by Grapevine",
     example: "shop/web",
   },
+  GRAPEVINE_STORE: {
+    summary:
+      "where programs and `grapevine store` find the [store](actors.md#stores) of durable actors",
+    type: "path or postgres:// URL",
+    fallback: "./actors.db",
+    example: "postgres://db.mesh/shop",
+  },
   GRAPEVINE_ADDRESS: {
     summary: "set for exec checks: the address of the instance",
     type: "string",

@@ -10,6 +10,7 @@ import type { DirectoryReport } from "../../membership/directory/directory.ts";
 import type { NodeListener } from "../../node/contract.ts";
 import { NotableRequests } from "../../observe/notable.ts";
 import { afterTurn } from "../../transport/loop/turn-end.ts";
+import { summarized } from "../actors/problems.ts";
 import type { RegistrationEvent } from "../registrations/registrations.ts";
 import { observeAccess } from "../telemetry/access.ts";
 import { createAccessLog } from "../telemetry/access-log.ts";
@@ -78,6 +79,7 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
     onForeignClaim: (peer, workload) =>
       access.onForeignClaim(members.nameOf(peer) ?? peer, workload),
     onBreaker: (instance, state) => events.publish(`breaker.${state}`, instanceSubject(instance)),
+    onActorProblem: summarized((text) => log.component("actors").warn(text)),
     onActorTimerFailed: (type, key, thrown) =>
       log
         .component("actors")

@@ -5,6 +5,7 @@ import { RemoteError } from "../../core/actors/remote-error.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
+import { plainValue } from "../plain-value.ts";
 import { reading } from "../registration-flags.ts";
 
 type Method = (...args: readonly unknown[]) => Promise<unknown>;
@@ -66,7 +67,7 @@ export const command: Command = {
       const what = `${address} ${method} threw ${error.name}: ${error.message}`;
       throw new GrapevineError("handler_error", what, { cause: error });
     }
-    const json = JSON.stringify(result, plain, 2) ?? "null";
+    const json = JSON.stringify(result, plainValue, 2) ?? "null";
     return print(call, JSON.parse(json), () => (result === undefined ? "" : `${json}\n`));
   },
 };
@@ -77,9 +78,4 @@ function readJson(text: string, at: number): unknown {
   } catch {
     throw usageError(`argument ${at + 1} is not JSON: ${text}; quote strings: '"${text}"'`);
   }
-}
-
-/** Values that JSON cannot represent. */
-function plain(_name: string, value: unknown): unknown {
-  return typeof value === "bigint" ? value.toString() : value;
 }

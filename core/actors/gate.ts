@@ -7,7 +7,7 @@ import { GrapevineError } from "../errors.ts";
 import type { InboundPolicies, ServedAttempt } from "../inbound/inbound-policy.ts";
 import type { Clock } from "../seams.ts";
 import type { Millis, NodeId, ServiceKey } from "../types.ts";
-import type { ActorCall, CallTracker } from "./call.ts";
+import { type ActorCall, type CallTracker, WAKE_METHOD } from "./call.ts";
 import type { RemoteError } from "./remote-error.ts";
 
 export interface ActorGateOptions {
@@ -32,7 +32,8 @@ export class ActorGate {
   admits(call: ActorCall): boolean {
     const { self, clock, inboundPolicies, callerOf } = this.#options;
     const { service } = call.target;
-    if (!inboundPolicies.selects(service)) return true;
+    // A wake-up only makes an actor read the store, and whoever can write there is trusted.
+    if (!inboundPolicies.selects(service) || call.method === WAKE_METHOD) return true;
     const { method, peer = self } = call;
     const now = clock.now();
     const head = { kind: "actor", method, path: "", field: () => undefined } as const;

@@ -8,7 +8,7 @@ import { Delays } from "./delays.ts";
 import type { Handover } from "./handover/handover.ts";
 import { isHandoverMessage } from "./handover/messages.ts";
 import { receiveCall } from "./link-call.ts";
-import { decodeCall, EMPTY_ANSWER } from "./wire.ts";
+import { decodeCall } from "./wire.ts";
 
 /** The size of the cache of actors known to be active here. */
 const KNOWN_TARGETS_MAX = 10_000;
@@ -16,11 +16,9 @@ const KNOWN_TARGETS_MAX = 10_000;
 export interface PeerCallsOptions {
   readonly clock: Clock;
   readonly handover: Handover;
-  /**
-   * Passes the call to a host on this agent, or answers who owns the actor. Returns true for the
-   * former.
-   */
-  readonly take: (call: ActorCall) => boolean;
+  /** Passes the call to a host on this agent, or answers who owns the actor. */
+  readonly take: (call: ActorCall) => void;
+  readonly report: (problem: GrapevineError) => void;
 }
 
 export class PeerCalls {
@@ -52,7 +50,7 @@ export class PeerCalls {
   }
 
   onCall(peer: NodeId, payload: Uint8Array, deadlineLeftMs: number, respond: CallDone): void {
-    const { clock, handover, take } = this.#options;
+    const { clock, handover, take, report } = this.#options;
     if (isHandoverMessage(payload)) {
       handover.onMessage(peer, payload, respond);
       return;
@@ -70,13 +68,14 @@ export class PeerCalls {
       peer,
       listener: "link",
       respond,
+      report,
     });
     if (call === undefined) return;
     call.tracker = this.#tracker;
     this.#inFlight += 1;
     // The call was forwarded and came back, so the actor has ended at its recorded host.
     if (head.forwards > 0) handover.doubt(head.service, head.key);
-    if (take(call) && head.oneWay) respond(undefined, EMPTY_ANSWER);
+    take(call);
   }
 
   #delaysOf(peer: NodeId): Delays {

@@ -7,6 +7,7 @@
 import type { ServiceState, Target } from "../router/services.ts";
 import type { NodeId } from "../types.ts";
 import type { InstanceView, MeshView, ServiceView } from "../view.ts";
+import { stateVersionOf } from "./host-tags.ts";
 
 /**
  * Undefined if every host is leaving or in maintenance. `avoid`: an agent that is known to be
@@ -24,6 +25,20 @@ export function ownerOf(
   return ring
     .preferenceList(key, ring.members.length)
     .find((target) => isStaying(target, view, avoid));
+}
+
+/** The first host in the key's preference list among those with the latest version of the state. */
+export function latestHostOf(
+  { ring }: ServiceState,
+  view: MeshView,
+  key: string,
+  avoid?: NodeId,
+): Target | undefined {
+  const hosts = ring
+    .preferenceList(key, ring.members.length)
+    .filter((target) => isStaying(target, view, avoid));
+  const latest = Math.max(...hosts.map(({ instance }) => stateVersionOf(instance)));
+  return hosts.find(({ instance }) => stateVersionOf(instance) === latest);
 }
 
 /** Whether this host owns the key. */

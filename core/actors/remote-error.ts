@@ -3,6 +3,7 @@
  * transferred: not the class, and never the stack, which would reveal the host's files.
  */
 import { decode, encode } from "../codec.ts";
+import type { Saved } from "../errors.ts";
 import { isRecord } from "../trust/fields.ts";
 
 const NAME_CHARS_MAX = 128;
@@ -13,11 +14,19 @@ export class RemoteError extends Error {
   readonly code: string | number | undefined;
   /** The method ran and failed; its side effects up to then remain. */
   readonly executed = "unknown" as const;
+  /** A durable actor rolls the turn back. "unknown" if an earlier try with its key may be stored. */
+  readonly saved: Saved;
   readonly retryable = false;
   readonly overloaded = false;
 
-  constructor(name: string, message: string, code: string | number | undefined) {
+  constructor(
+    name: string,
+    message: string,
+    code: string | number | undefined,
+    saved: Saved = "no",
+  ) {
     super(message);
+    this.saved = saved;
     this.name = name;
     this.code = code;
   }

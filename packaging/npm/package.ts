@@ -47,6 +47,7 @@ export async function stageCommand(
     "data-thread": manifest.imports["#data-thread"],
     "farm-worker": manifest.imports["#farm-worker"],
     "storage-thread": manifest.imports["#storage-thread"],
+    "actor-store-thread": manifest.imports["#actor-store-thread"],
   };
   const modules = [
     ...(await bundleCode(entries, folder)),
@@ -88,9 +89,12 @@ function publishedManifest() {
       "#data-thread": "./data-thread.js",
       "#farm-worker": "./farm-worker.js",
       "#storage-thread": "./storage-thread.js",
+      "#actor-store-thread": "./actor-store-thread.js",
       "#sodium": "./sodium.cjs",
       "#koffi": "./koffi.cjs",
     },
+    peerDependencies: manifest.peerDependencies,
+    peerDependenciesMeta: manifest.peerDependenciesMeta,
     bin: { grapevine: `./${COMMAND}.js` },
   };
 }

@@ -43,6 +43,11 @@ void main();
 const IMPORTED = `import { createNode, defineActor } from "grapevine";\n${CALL_AN_ACTOR}`;
 const REQUIRED = `const { createNode, defineActor } = require("grapevine");\n${CALL_AN_ACTOR}`;
 
+/** Adds to what an earlier run in the same folder has saved. */
+const DURABLE = IMPORTED.replace("() => {\n  let total = 0;", "(ctx) => {")
+  .replace("total += by;\n      return total;", "return (ctx.state.total += by);")
+  .replace("  };\n});", "  };\n}, { state: () => ({ total: 0 }) });");
+
 let project: string;
 
 beforeAll(async () => {
@@ -113,6 +118,24 @@ describe("the npm package", () => {
     const output = await run(process.execPath, [outfile], elsewhere);
     rmSync(elsewhere, { recursive: true, force: true });
     expect(output).toBe("total 2\n");
+  });
+
+  it("saves durable actors, also from a bundle, and says that PostgreSQL needs pg", async () => {
+    expect(await runSource("durable.mjs", DURABLE)).toBe("total 2\n");
+    const bundle = { bundle: true, platform: "node", format: "cjs", logLevel: "error" } as const;
+    await build({
+      ...bundle,
+      absWorkingDir: project,
+      entryPoints: ["durable.mjs"],
+      outfile: "durable.cjs",
+    });
+    expect(await run(process.execPath, ["durable.cjs"])).toBe("total 4\n");
+    const store = (...args: string[]) =>
+      run(join(project, "node_modules/.bin/grapevine"), ["store", ...args]);
+    expect(JSON.parse(await store("get", "counter/a"))).toMatchObject({ state: { total: 4 } });
+    await expect(store("list", "--store", "postgres://127.0.0.1:1/none")).rejects.toThrow(
+      "npm install pg",
+    );
   });
 
   it("loads an agent for createNode, and none for connect", async () => {

@@ -205,6 +205,7 @@ const ENTRY_POINTS = new Set([
   ...["test/integration/packaged-command.ts"],
   ...["test/programs/install.ts", "test/programs/report.ts"],
   ...["test/transport/loop/ending-threads.ts", "transport/storage/writer-thread.ts"],
+  ...["transport/actor-store/sqlite-thread.ts"],
 ]);
 const isEntryPoint = (path: string) => ENTRY_POINTS.has(path) || /\bmain\.tsx?$/.test(path);
 

@@ -38,6 +38,46 @@ export const Greeting = defineActor(
   (): Greeter => ({ greet: async (name) => `hello ${name}` }),
 );
 
+const Orders = defineActor(
+  "orders",
+  async (ctx) => ({ place: async (items: string[]) => (ctx.state.placed += items.length) }),
+  {
+    state: () => ({ placed: 0 }),
+    version: 2,
+    migrate: (old: { count: number }) => ({ placed: old.count }),
+  },
+);
+
+function durableCallers(node: EmbeddedNode): void {
+  const placed = node.actor(Orders, "k").place(["tea"]);
+  expectType<Equal<typeof placed, Promise<number>>>();
+  const Late = defineActor("late", async () => ({ ping: async () => "pong" }));
+  const pong = node.actor(Late, "k").ping();
+  expectType<Equal<typeof pong, Promise<string>>>();
+  const state = () => ({ items: ["tea"] });
+  defineActor(
+    "cart",
+    (ctx) => ({
+      async run() {
+        expectType<Equal<typeof ctx.state, { items: string[] }>>();
+        const found = ctx.collection<number>("prices").get("tea");
+        expectType<Equal<typeof found, Promise<number | undefined>>>();
+        ctx.send(Orders, "k").place(ctx.state.items);
+        ctx.send<typeof Orders>("orders", "k").place(ctx.state.items);
+        // @ts-expect-error: a message is checked like a call
+        ctx.send(Orders, "k").place(1);
+        // @ts-expect-error: only durable types receive messages
+        ctx.send(Greeting, "k");
+      },
+    }),
+    { state },
+  );
+  // @ts-expect-error: only durable types have state
+  defineActor("plain", (ctx) => ({ read: async () => ctx.state }));
+  // @ts-expect-error: the methods of an async factory are asynchronous, too
+  defineActor("wrong", async () => ({ now: () => 1 }));
+}
+
 type Equal<Left, Right> =
   (<Type>() => Type extends Left ? 1 : 2) extends <Type>() => Type extends Right ? 1 : 2
     ? true
@@ -46,6 +86,7 @@ type Equal<Left, Right> =
 function expectType<_Claim extends true>(): void {}
 
 export function callers(node: EmbeddedNode): void {
+  durableCallers(node);
   const store = node.actor(Store, "k");
   const put = store.put("name", { deep: [1, 2] });
   expectType<Equal<typeof put, Promise<{ deep: number[] }>>>();

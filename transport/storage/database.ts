@@ -67,7 +67,9 @@ export function change(
   changes: readonly Change[],
   isDurable: boolean,
 ): number {
-  database.exec(`PRAGMA synchronous = ${isDurable ? "FULL" : "NORMAL"}; BEGIN IMMEDIATE`);
+  // On macOS, only fullfsync makes the drive write its cache.
+  const synchronous = isDurable ? "FULL" : "NORMAL";
+  database.exec(`PRAGMA fullfsync = ON; PRAGMA synchronous = ${synchronous}; BEGIN IMMEDIATE`);
   try {
     let rows = 0;
     for (const { query, values } of changes) {

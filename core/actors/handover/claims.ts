@@ -245,7 +245,7 @@ export class Claims implements CallHolder {
    * calls.
    */
   #end(claim: Claim): void {
-    const { hostings, homes, reroute } = this.#parts;
+    const { hostings, homes, hand, reroute } = this.#parts;
     const { hosting, key, calls } = claim;
     const { service, entry } = hosting;
     claim.isOver = true;
@@ -258,7 +258,7 @@ export class Claims implements CallHolder {
       this.#deadlines.remove(call);
       call.holder = undefined;
       if (call.stage === "over") continue;
-      if (isFree) hosting.backend.deliver(call);
+      if (isFree) hand(call, hosting.backend);
       else reroute(call);
     }
   }

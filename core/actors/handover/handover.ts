@@ -48,6 +48,8 @@ export interface HandoverOptions {
   readonly send: SendCall;
   /** Routes a call again because its key belongs to another host. */
   readonly reroute: (call: ActorCall) => void;
+  /** Passes a call to the process that hosts its actor, unless a policy refuses it. */
+  readonly hand: (call: ActorCall, backend: Hosting["backend"]) => void;
 }
 
 /** Shared by the parts of the handover. */

@@ -102,7 +102,9 @@ class Served {
   #onChange(): void {
     const instances = this.actors.hostings
       .entries()
-      .map(({ name, id }) => instanceView(name, id, "a", { protocol: "actor", ports: [] }));
+      .map(({ name, id, tags }) =>
+        instanceView(name, id, "a", { protocol: "actor", ports: [], tags }),
+      );
     const members = [memberView("a", { self: true })];
     this.#view = meshView({ members, instances, version: this.#view.version + 1 });
     this.actors.onView(this.#view);
@@ -268,6 +270,74 @@ describe("programs at /v1/actors", () => {
     );
     await using host = await connect({ socket: agent.path, actors: [Echo] });
     expect(await host.actor(Echo, "k").say(1)).toBe(1);
+  });
+});
+
+describe("what a program is told", () => {
+  const Sink = defineActor("sink", () => {
+    let count = 0;
+    return {
+      note: async () => ++count,
+      count: async () => count,
+      hang: () => new Promise<void>(() => undefined),
+      fail: async () => Promise.reject(new RangeError("too much")),
+    };
+  });
+  const problems: string[] = [];
+  const onProblem = ({ message }: Error) => void problems.push(message);
+  const patiently = { timeoutMs: 60_000 };
+  let agent: Served;
+  beforeEach(async () => {
+    problems.length = 0;
+    agent = new Served();
+    agent.joined.resolve();
+    await agent.listen();
+  });
+  afterEach(() => agent.close());
+
+  it("includes each one-way call of a burst that does not run", async () => {
+    await using host = await connect({ socket: agent.path, actors: [Sink] });
+    const caller = await connect({ socket: agent.path, onProblem });
+    const sink = caller.actor(Sink, "k")[withOptions](patiently);
+    for (let at = 0; at < 3_000; at += 1) sink[tell].note();
+    await caller.close();
+    const count = () =>
+      host
+        .actor(Sink, "k")
+        .count()
+        .catch(() => Number.NaN);
+    await expect
+      .poll(async () => (await count()) + problems.length, { timeout: 20_000 })
+      .toBe(3_000);
+    expect(problems[0]).toMatch(/one-way call of note on sink\/k is lost: 1000 messages wait/);
+  });
+
+  it("includes one-way calls that fail after they have arrived", async () => {
+    await using host = await connect({ socket: agent.path, actors: [Sink], onProblem });
+    host.actor(Sink, "k")[withOptions](patiently)[tell].fail();
+    await expect
+      .poll(() => problems, { timeout: 20_000 })
+      .toEqual(["the one-way call of fail on sink/k threw RangeError: too much"]);
+  });
+
+  it("includes the host's explanation of a timeout", async () => {
+    await using host = await connect({ socket: agent.path, actors: [Sink] });
+    // On a busy machine, the explanation may come later than the caller waits for it.
+    let key = 0;
+    const explanation = () =>
+      host.actor(Sink, `${++key}`)[withOptions]({ timeoutMs: 50 }).hang().catch(String);
+    await expect.poll(explanation, { timeout: 20_000 }).toMatch(/hang has been running for \d+ ms/);
+    // Closing would wait for the turns that hang.
+    await agent.sessions.close();
+  });
+
+  it("includes values of all kinds, as they were sent", async () => {
+    await using host = await connect({ socket: agent.path, actors: [Echo] });
+    const value = {
+      map: new Map([[1n, new Set([new URL("http://a/")])]]),
+      floats: Float32Array.of(1.5),
+    };
+    expect(await host.actor(Echo, "k").say(value)).toStrictEqual(value);
   });
 });
 

@@ -125,9 +125,13 @@ export class Cluster {
     const { leaving = [], gone = [] } = options;
     const present = [...this.nodes.values()].filter(({ name }) => !gone.includes(name));
     const instances: InstanceView[] = present.flatMap(({ name, actors }) =>
-      actors.hostings
-        .entries()
-        .map((entry) => instanceView(entry.name, entry.id, name, { protocol: "actor", ports: [] })),
+      actors.hostings.entries().map((entry) =>
+        instanceView(entry.name, entry.id, name, {
+          protocol: "actor",
+          ports: [],
+          tags: entry.tags,
+        }),
+      ),
     );
     instances.sort((one, other) => (one.id < other.id ? -1 : 1));
     this.version += 1;
@@ -149,6 +153,7 @@ class Node {
   readonly name: string;
   readonly actors: Actors;
   readonly records: DecisionRecord[] = [];
+  readonly problems: GrapevineError[] = [];
   readonly timerFailures: string[] = [];
   /** Calls sent by this node. */
   sent = 0;
@@ -179,6 +184,7 @@ class Node {
       onRecord: (record) => this.records.push(record),
       onChange: () => cluster.onChange(name),
       onTimerFailed: (type, key) => this.timerFailures.push(`${type}/${key}`),
+      onProblem: (problem) => this.problems.push(problem),
       reference: (definition, key) => ({ definition, key }),
       gate: new ActorGate({
         self: nodeId(name),

@@ -4,19 +4,30 @@ import { CallTarget } from "../../../core/actors/call.ts";
 import { type AnyActorDefinition, actorService } from "../../../core/actors/definition.ts";
 import { ActorHost, type ActorHostOptions } from "../../../core/actors/host.ts";
 import { PromiseCall } from "../../../core/actors/promise-call.ts";
+import type { ActorStore } from "../../../core/actors/store/contract.ts";
+import type { GrapevineError } from "../../../core/errors.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import { VirtualClock } from "../../virtual-clock.ts";
 
+export interface FixtureOptions extends Partial<ActorHostOptions> {
+  readonly clock?: VirtualClock;
+  readonly store?: ActorStore;
+}
+
 export class HostFixture {
-  readonly clock = new VirtualClock();
+  readonly clock: VirtualClock;
+  readonly problems: GrapevineError[] = [];
   readonly homeless: ActorCall[] = [];
   readonly failures: string[] = [];
   readonly passivated: string[] = [];
   readonly host: ActorHost;
   readonly #targets = new Map<string, CallTarget>();
 
-  constructor(definitions: readonly AnyActorDefinition[], options: Partial<ActorHostOptions> = {}) {
-    const { clock } = this;
+  constructor(
+    definitions: readonly AnyActorDefinition[],
+    { clock = new VirtualClock(), store, ...options }: FixtureOptions = {},
+  ) {
+    this.clock = clock;
     this.host = new ActorHost({
       clock,
       random: new SeededRandom(1),
@@ -27,11 +38,15 @@ export class HostFixture {
       reference: (definition, key) => `${definition.name}/${key}`,
       onTimerFailed: (type, key, thrown) =>
         this.failures.push(`${type}/${key}: ${(thrown as Error).message}`),
+      onProblem: (problem) => this.problems.push(problem),
+      call: (call) => this.host.deliver(call),
       ...options,
     });
+    if (store !== undefined) this.host.useStore({ store, defer: () => Promise.withResolvers() });
     for (const definition of definitions) {
       this.host.add(actorService(definition.name), definition);
     }
+    this.host.reopen();
   }
 
   start(
@@ -40,6 +55,7 @@ export class HostFixture {
     method: string,
     args: readonly unknown[] = [],
     timeoutMs = 5_000,
+    idempotencyKey: string | undefined = undefined,
   ): { readonly call: PromiseCall; readonly result: Promise<unknown> } {
     const name = `${type}/${key}`;
     const target = this.#targets.get(name) ?? new CallTarget(actorService(type), key);
@@ -49,6 +65,7 @@ export class HostFixture {
     const due = now + timeoutMs;
     const call = new PromiseCall(target, method, args, false, due, resolve, reject);
     call.startedAt = now;
+    call.idempotencyKey = idempotencyKey;
     promise.catch(() => undefined);
     this.host.deliver(call);
     return { call, result: promise };

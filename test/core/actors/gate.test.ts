@@ -46,3 +46,15 @@ describe("calls that arrive at the actors of an agent", () => {
     ]);
   });
 });
+
+it("judges a call that had to wait for the handover of its key", async () => {
+  const cluster = new Cluster("a", "b", "c");
+  cluster.policies.push({
+    selects: () => true,
+    check: () => new GrapevineError("access_denied", "not for anybody"),
+  });
+  await cluster.host([defineActor("vault", () => ({ open: async () => "secret" }))], "a", "b");
+  const calls = [..."wxyz"].map((key) => cluster.node("c").call("vault", key, "open"));
+  await cluster.clock.pass(1_000);
+  for (const call of calls) await expect(call).rejects.toMatchObject({ short: "access_denied" });
+});

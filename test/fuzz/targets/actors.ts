@@ -133,14 +133,20 @@ function eventsOf(messages: readonly Uint8Array[]): unknown[] {
   const events: unknown[] = [];
   const socket = Object.assign(new EventEmitter(), { bufferedAmount: 0, send: () => undefined });
   const clock = new VirtualClock();
-  const end = new ActorSocket(socket as unknown as WebSocket, clock, {
-    onCall: ({ method, oneWay }) => void events.push(["call", method, oneWay]),
-    onFrame: (type, body) => events.push(["frame", type, body]),
-    onViolation: (rule) => {
-      events.push(["violation", rule]);
-      end.end(rule);
+  const end = new ActorSocket(
+    socket as unknown as WebSocket,
+    clock,
+    {
+      onCall: ({ method, oneWay }) => void events.push(["call", method, oneWay]),
+      onFrame: (type, body) => events.push(["frame", type, body]),
+      report: ({ message }) => void events.push(["problem", message]),
+      onViolation: (rule) => {
+        events.push(["violation", rule]);
+        end.end(rule);
+      },
     },
-  });
+    0,
+  );
   for (const message of messages) socket.emit("message", Buffer.from(message), true);
   end.end("over");
   return events;

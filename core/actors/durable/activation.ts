@@ -1,0 +1,461 @@
+/**
+ * An activation whose turns are transactions. It knows nothing about placement, and stays safe when
+ * several hosts run the same key: a turn is answered only after the store has accepted its commit,
+ * or, if it changed nothing, has confirmed that the state was current. A refusal ends the activation.
+ */
+import { GrapevineError } from "../../errors.ts";
+import type { Millis, ServiceKey } from "../../types.ts";
+import { Activation, type ActivationOwner, type Failure, type Turn } from "../activation.ts";
+import { type ActorCall, WAKE_METHOD } from "../call.ts";
+import { type ActorContext, actorTypeOf } from "../definition.ts";
+import { type RemoteError, remoteError } from "../remote-error.ts";
+import type { Batched } from "../store/batches.ts";
+import type { ActorId, Commit, Done, Entry, EntryRange, Input, Output } from "../store/contract.ts";
+import { nameOf } from "../store/contract.ts";
+import { encodeResult, fingerprintOf, type Outcome, replay, settle } from "./answers.ts";
+import type { AnyDurableDefinition, Durability } from "./api.ts";
+import { type DurableContextOwner, extendContext } from "./context.ts";
+import { consumptionOf, failureOf, InboxReader, type MessageTurn } from "./inbox.ts";
+import type { DurableRuntime } from "./runtime.ts";
+import { conflict, type Persistence, persist, save } from "./save.ts";
+import { decodeCopy, Transaction } from "./transaction.ts";
+
+/** Turns that share one commit, if the type has `batch`. */
+const BATCH_TURNS_MAX = 256;
+/** A deadline that passes after this long without an answer from the store is blamed on the store. */
+const STORE_SLOW_MS = 1_000;
+
+export class DurableActivation extends Activation implements DurableContextOwner {
+  readonly #runtime: DurableRuntime;
+  readonly #durability: Durability;
+  readonly #actor: ActorId;
+  /** Undefined until the state is loaded. */
+  #transaction: Transaction | undefined;
+  #inbox: InboxReader | undefined;
+  /** Calls that have run, and wait for the commit. */
+  #held: { readonly call: ActorCall; readonly outcome: Outcome }[] = [];
+  #turnsInBatch = 0;
+  #needsConfirmation = false;
+  /** Of the running turn. */
+  #callId: string | undefined;
+  #fingerprint: Uint8Array | undefined;
+  /** Since when a request to the store is unanswered, and its last error. */
+  #askedAt: number | undefined;
+  #trouble: GrapevineError | undefined;
+
+  constructor(
+    service: ServiceKey,
+    definition: AnyDurableDefinition,
+    key: string,
+    owner: ActivationOwner,
+    runtime: DurableRuntime,
+  ) {
+    super(service, definition, key, owner);
+    this.#runtime = runtime;
+    this.#durability = definition.durability;
+    this.#actor = { type: actorTypeOf(service), key };
+  }
+
+  override get isIdle(): boolean {
+    return super.isIdle && this.#inbox?.readTurn.isQueued !== true;
+  }
+
+  override push(call: ActorCall): void {
+    const isWake = call.method === WAKE_METHOD;
+    const refusal = isWake ? this.#checkSender(call) : call.copyArguments();
+    if (refusal === undefined && !isWake) {
+      this.enqueue(call);
+      return;
+    }
+    this.owner.forgetDeadline(call);
+    if (refusal !== undefined) call.fail(refusal);
+    else {
+      this.#wake();
+      call.succeed(undefined);
+    }
+  }
+
+  override abandon(why: GrapevineError): void {
+    if (this.#transaction !== undefined) this.#transaction.isOpen = false;
+    this.#transaction = undefined;
+    super.abandon(why);
+    this.#answer(why);
+  }
+
+  /** DurableContextOwner. */
+
+  defer<Value>(): PromiseWithResolvers<Value> {
+    return this.#runtime.defer();
+  }
+
+  readEntries(range: EntryRange, done: Done<Entry[]>): void {
+    const turn = this.running;
+    const isWanted = () => turn !== undefined && this.running === turn && !isOver(turn);
+    persist(this.#persistence(isWanted), "entries", range, (entries) => {
+      if (this.running === turn) this.#askedAt = this.#trouble = undefined;
+      done(entries);
+    });
+  }
+
+  callId(): string {
+    this.#callId ??= `${this.#runtime.newToken().toString(36)}-turn`;
+    return this.#callId;
+  }
+
+  whyNotCallable(method: string): string | undefined {
+    return this.isStarted ? this.lacks(method)?.message : undefined;
+  }
+
+  /** The steps of a turn. */
+
+  protected override begin(turn: Turn): void {
+    const transaction = this.#transaction;
+    const inbox = this.#inbox;
+    this.#callId = this.#fingerprint = undefined;
+    if (transaction === undefined) this.#load(turn);
+    else if (turn === inbox?.readTurn) this.#flush(turn, () => this.#readInbox(turn, inbox));
+    else if (!this.isStarted) {
+      transaction.isOpen = true;
+      this.start(turn);
+    } else if ("message" in turn) this.#runMessage(turn as MessageTurn, transaction);
+    else if ("callback" in turn || turn.idempotencyKey === undefined) this.#run(turn, transaction);
+    else this.#runOnce(turn, turn.idempotencyKey, transaction);
+  }
+
+  protected override extend(context: ActorContext): ActorContext {
+    return extendContext(context, this.#transaction as Transaction, this);
+  }
+
+  /** The factory is a transaction of its own, so that a failed first call does not undo it. */
+  protected override onStarted(turn: Turn): void {
+    try {
+      const lack = this.#durability.staleReads.map((name) => this.lacks(name)).find(Boolean);
+      if (lack !== undefined) throw new TypeError(`staleReads is wrong: ${lack.message}`);
+      const effects = this.#transaction?.keep() ?? [];
+      this.#inbox?.onEffects(effects);
+    } catch (thrown) {
+      this.failToStart(turn, thrown);
+      return;
+    }
+    this.#flush(turn, () => {
+      this.expireIfLate(turn);
+      if ("callback" in turn && turn.isCanceled) this.conclude();
+      else this.begin(turn);
+    });
+  }
+
+  protected override failToStart(turn: Turn, thrown: unknown): void {
+    if (this.#transaction !== undefined) this.#transaction.isOpen = false;
+    this.#transaction = undefined;
+    const error = this.startFailure(thrown);
+    this.#runtime.onStartFailed(this.#actor, error);
+    if ("callback" in turn) this.owner.report(error);
+    super.failToStart(turn, thrown);
+  }
+
+  protected override onResult(turn: Turn, value: unknown, failure: Failure | undefined): void {
+    const transaction = this.#transaction as Transaction;
+    const isCall = "method" in turn;
+    const isStaleRead = isCall && this.#durability.staleReads.includes(turn.method);
+    const outcome =
+      failure === undefined
+        ? this.#keep(turn, value, isStaleRead, transaction)
+        : remoteError(failure.thrown);
+    if (outcome instanceof Error) transaction.rollBack();
+    if (isCall) {
+      this.#needsConfirmation ||= !isStaleRead;
+      this.#held.push({ call: turn, outcome });
+    } else if (outcome instanceof Error) {
+      if ("message" in turn) this.#postpone(turn as MessageTurn, outcome, transaction);
+      else this.owner.onTimerFailed(this.type, this.key, failure?.thrown ?? outcome);
+    }
+    this.conclude();
+  }
+
+  protected override conclude(): void {
+    const turn = this.running as Turn;
+    const transaction = this.#transaction;
+    if (transaction?.isOpen === true) transaction.rollBack();
+    this.#turnsInBatch += 1;
+    const mayShare =
+      this.#durability.batch &&
+      transaction?.hasChanges === true &&
+      !transaction.isLarge &&
+      this.#turnsInBatch < BATCH_TURNS_MAX;
+    if (mayShare && this.state === "active" && this.takeTurn(this.owner.now())) return;
+    this.#flush(turn, () => {
+      this.#queueRead();
+      super.conclude();
+    });
+  }
+
+  protected override onStuck(turn: Turn, problem: GrapevineError): void {
+    const transaction = this.#transaction;
+    if (transaction?.isOpen === true && "message" in turn && this.isStarted) {
+      // Otherwise the next activation would begin with the same message, and so would all others.
+      transaction.rollBack();
+      this.#postpone(turn as MessageTurn, problem, transaction);
+      const commit = transaction.toCommit(this.#runtime.newToken());
+      this.#runtime.batches.request("commit", commit, () => undefined);
+    }
+    if (transaction !== undefined) transaction.isOpen = false;
+    this.#transaction = undefined;
+    this.#answer(problem);
+    super.onStuck(turn, problem);
+  }
+
+  protected override onEnded(): void {
+    if (!this.isStarted || this.#transaction?.isTouched() !== true) return;
+    const what = `${this.type}/${this.key} changed its state outside a turn, or in onStop`;
+    this.owner.report(new GrapevineError("state_invalid", `${what}; that change is lost`));
+  }
+
+  protected override lateness(call: ActorCall, now: number): GrapevineError {
+    const waitedMs = Math.round(now - (this.#askedAt ?? now));
+    if (this.#trouble === undefined && waitedMs < STORE_SLOW_MS) return super.lateness(call, now);
+    const why = this.#trouble?.message ?? `the store has not answered for ${waitedMs} ms`;
+    const what = `${this.type}/${this.key} did not answer ${call.method} in time: ${why}`;
+    const executed = call.stage === "waiting" ? "no" : "unknown";
+    return new GrapevineError("store_unavailable", what, { executed });
+  }
+
+  #load(turn: Turn): void {
+    const resting = this.#runtime.whyResting(this.#actor);
+    if (resting !== undefined) {
+      if ("method" in turn) this.refuse(turn, resting);
+      else this.#skipRead();
+      return;
+    }
+    this.#read(turn, "load", this.#actor, (stored) => {
+      try {
+        this.#transaction = new Transaction(this.#actor, this.#durability, stored);
+      } catch (thrown) {
+        if (thrown instanceof GrapevineError && thrown.executed === "no") this.#fail(turn, thrown);
+        else this.failToStart(turn, thrown);
+        return;
+      }
+      this.begin(turn);
+    });
+  }
+
+  #run(turn: Turn, transaction: Transaction): void {
+    transaction.isOpen = true;
+    this.invoke(turn);
+  }
+
+  #runOnce(call: ActorCall, id: string, transaction: Transaction): void {
+    const uncommitted = transaction.effects
+      .flatMap((effect) => (effect.kind === "receipt" ? [effect.receipt] : []))
+      .find((receipt) => receipt.id === id);
+    const run = (receipt: Output<"receipts">[number]) => {
+      if (receipt === null) {
+        this.#callId = `${this.#actor.type}/${this.key}/${id}`;
+        this.#fingerprint = fingerprintOf(call);
+        this.#run(call, transaction);
+        return;
+      }
+      if (this.admit(call)) this.#held.push({ call, outcome: replay(call, receipt) });
+      this.conclude();
+    };
+    if (uncommitted !== undefined) run(uncommitted);
+    // A receipt that is stored after this read changes the token, so the commit would be refused.
+    else this.#read(call, "receipts", { ...this.#actor, id }, run);
+  }
+
+  #runMessage(turn: MessageTurn, transaction: Transaction): void {
+    const { id, nonce, method, args: bytes } = turn.message;
+    this.#inbox?.onTaken(turn);
+    this.idleChecks = 0;
+    this.#callId = `${nonce.toString(36)}-${id}`;
+    const args = decodeCopy(bytes);
+    const problem = Array.isArray(args)
+      ? this.lacks(method)
+      : new GrapevineError("store_damaged", "its arguments cannot be decoded");
+    if (problem !== undefined) {
+      this.#postpone(turn, problem, transaction);
+      this.conclude();
+      return;
+    }
+    transaction.isOpen = true;
+    for (const effect of consumptionOf(turn)) transaction.add(effect);
+    this.callMethod(method, args as unknown[]);
+  }
+
+  /** Ends a turn whose method has returned. */
+  #keep(turn: Turn, value: unknown, isStaleRead: boolean, transaction: Transaction): Outcome {
+    try {
+      const method = "method" in turn ? turn.method : "";
+      const result = encodeResult(method === "" ? undefined : value, method);
+      if (isStaleRead && transaction.isTouched()) {
+        const what = `${method} of ${this.type} is listed in staleReads, so it must change nothing`;
+        return new GrapevineError("state_invalid", what, { saved: "no" });
+      }
+      const [id, fingerprint] = [this.serving?.idempotencyKey, this.#fingerprint];
+      if (id !== undefined && fingerprint !== undefined) {
+        const receipt = { id, fingerprint, result: new Uint8Array(result) };
+        transaction.add({ kind: "receipt", receipt }, result.length);
+      }
+      const effects = transaction.keep();
+      this.#inbox?.onEffects(effects);
+      return result;
+    } catch (thrown) {
+      return thrown instanceof GrapevineError ? thrown : remoteError(thrown);
+    }
+  }
+
+  #postpone(turn: MessageTurn, cause: GrapevineError | RemoteError, transaction: Transaction) {
+    const { postponement, problem } = failureOf(turn.message, cause);
+    transaction.postpone(postponement);
+    this.owner.report(problem);
+  }
+
+  /** Commits or confirms the turns that have run, answers them, and goes on with `next`. */
+  #flush(turn: Turn, next: () => void): void {
+    const transaction = this.#transaction;
+    const needsConfirmation = this.#needsConfirmation;
+    this.#needsConfirmation = false;
+    this.#turnsInBatch = 0;
+    const end = (error: GrapevineError | undefined, commit?: Commit) => {
+      if (this.running !== turn) return;
+      this.#askedAt = this.#trouble = undefined;
+      if (error !== undefined) {
+        this.#giveUp(turn, error);
+        return;
+      }
+      if (commit !== undefined) transaction?.onCommitted(commit);
+      this.#answer(undefined);
+      if (commit !== undefined) this.#wakeReceivers(commit);
+      if (this.running === turn) next();
+    };
+    if (transaction?.hasChanges === true) {
+      const commit = transaction.toCommit(this.#runtime.newToken());
+      const persistence = this.#persistence(() => this.running === turn);
+      save(persistence, commit, (error) => end(error, commit));
+    } else if (transaction !== undefined && needsConfirmation) this.#confirm(transaction, end);
+    else end(undefined);
+  }
+
+  /** On outdated state, even a write may change nothing, and must not be acknowledged. */
+  #confirm({ token }: Transaction, done: Done<undefined>): void {
+    const isWanted = () => this.#held.some(({ call }) => call.stage !== "over");
+    persist(this.#persistence(isWanted), "tokens", this.#actor, (current) => {
+      if (current instanceof GrapevineError) {
+        const options = { executed: "unknown", saved: "no" } as const;
+        done(new GrapevineError(current.short, current.message, options));
+      } else done(current === token ? undefined : conflict(this.#actor));
+    });
+  }
+
+  /** What is in memory can no longer be trusted. Waiting calls go to the next activation. */
+  #giveUp(turn: Turn, error: GrapevineError): void {
+    this.#transaction = undefined;
+    // Messages stay in the store and are tried again, so their conflicts are routine.
+    const isRoutine = error.short === "state_conflict" && ("message" in turn || "method" in turn);
+    if (this.#held.length === 0 && !isRoutine) this.owner.report(error);
+    this.stop();
+    this.#answer(error);
+    if ("method" in turn && turn.stage === "waiting") {
+      this.refuse(turn, new GrapevineError(error.short, error.message, { executed: "no" }));
+    } else if (this.running === turn) super.conclude();
+  }
+
+  #answer(error: GrapevineError | undefined): void {
+    if (this.#held.length === 0) return;
+    const held = this.#held;
+    this.#held = [];
+    this.idleChecks = 0;
+    for (const { call, outcome } of held) {
+      this.owner.forgetDeadline(call);
+      settle(call, error ?? outcome);
+    }
+  }
+
+  /** Reads what a turn needs before it can run. */
+  #read<Name extends Batched>(
+    turn: Turn,
+    name: Name,
+    input: Input<Name>[number],
+    next: (output: Output<Name>[number]) => void,
+  ): void {
+    const isWanted = () => this.running === turn && "method" in turn && !isOver(turn);
+    persist(this.#persistence(isWanted), name, input, (output) => {
+      if (this.running !== turn) return;
+      this.#askedAt = this.#trouble = undefined;
+      if (output instanceof GrapevineError) this.#fail(turn, output);
+      else {
+        this.expireIfLate(turn);
+        next(output);
+      }
+    });
+  }
+
+  /** The turn cannot run. */
+  #fail(turn: Turn, error: GrapevineError): void {
+    if ("method" in turn) {
+      this.refuse(turn, new GrapevineError(error.short, error.message, { executed: "no" }));
+      return;
+    }
+    if (error.short !== "store_unavailable") this.owner.report(error);
+    this.#skipRead();
+  }
+
+  /** The next scan wakes the actor again. */
+  #skipRead(): void {
+    this.#inbox?.onReading();
+    this.conclude();
+  }
+
+  #persistence(isWanted: () => boolean): Persistence {
+    const { owner } = this;
+    this.#askedAt = owner.now();
+    return {
+      batches: this.#runtime.batches,
+      after: (delayMs, callback) => void owner.at((owner.now() + delayMs) as Millis, callback),
+      onTrouble: (error) => {
+        this.#trouble = error;
+        return this.state !== "over" && isWanted();
+      },
+    };
+  }
+
+  /** Messages. */
+
+  #checkSender(wake: ActorCall): GrapevineError | undefined {
+    if (wake.args()?.[0] === this.#runtime.identity) return undefined;
+    const what = `the hosts of ${this.type} use another store than the sender`;
+    return new GrapevineError("store_mismatch", `${what}; both types must share one`);
+  }
+
+  #wake(): void {
+    this.#inbox ??= new InboxReader();
+    this.#inbox.onWake();
+    this.#queueRead();
+  }
+
+  #queueRead(): void {
+    const turn = this.#inbox?.nextRead();
+    if (turn !== undefined) this.pushTimer(turn);
+  }
+
+  /** The token was read first: if another activation consumes one of these, our commit fails. */
+  #readInbox(turn: Turn, reader: InboxReader): void {
+    reader.onReading();
+    this.#read(turn, "inboxes", this.#actor, (inbox) => {
+      for (const message of reader.onRead(inbox)) this.pushTimer(message);
+      this.conclude();
+    });
+  }
+
+  #wakeReceivers({ sent }: Commit): void {
+    if (sent.length === 0) return;
+    const due = sent.filter(({ name, afterMs }) => name === null || afterMs === 0);
+    for (const [name, receiver] of new Map(due.map((message) => [nameOf(message), message]))) {
+      if (name === nameOf(this.#actor)) this.#wake();
+      else this.#runtime.wake(receiver);
+    }
+  }
+}
+
+function isOver(turn: Turn): boolean {
+  return "method" in turn && turn.stage === "over";
+}

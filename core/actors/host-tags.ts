@@ -1,0 +1,56 @@
+/** What a host publishes about an actor type, as tags of its instance in the directory. */
+import { GrapevineError } from "../errors.ts";
+import type { ServiceKey } from "../types.ts";
+import type { InstanceView } from "../view.ts";
+import { actorTypeOf } from "./definition.ts";
+import { ACTOR_PROTOCOL } from "./wire.ts";
+
+const PROTOCOL = "actor-protocol";
+const STORE = "store";
+const STATE_VERSION = "state-version";
+
+type Tags = InstanceView["tags"];
+
+/** Of a durable type. */
+export interface Storage {
+  /** The identity of the store. */
+  readonly store: string;
+  readonly version: number;
+}
+
+/** `isCurrent`: the process that hosts the type speaks ACTOR_PROTOCOL. */
+export function hostTags(isCurrent: boolean, storage: Storage | undefined): Tags {
+  const tags: Record<string, string> = isCurrent ? { [PROTOCOL]: `${ACTOR_PROTOCOL}` } : {};
+  if (storage === undefined) return tags;
+  return { ...tags, [STORE]: storage.store, [STATE_VERSION]: `${storage.version}` };
+}
+
+export function speaksProtocol({ tags }: InstanceView): boolean {
+  return tags[PROTOCOL] !== undefined;
+}
+
+export function stateVersionOf({ tags }: InstanceView): number {
+  return Number(tags[STATE_VERSION]) || 0;
+}
+
+type Host = Pick<InstanceView, "id" | "tags">;
+
+/** Hosts with different stores, or with and without one, would each have their own truth. */
+export function findMismatch(
+  service: ServiceKey,
+  own: Host,
+  others: readonly Host[],
+): GrapevineError | undefined {
+  const other = others.find(({ tags }) => tags[STORE] !== own.tags[STORE]);
+  if (other === undefined) return undefined;
+  const stores = [own, other].map(({ tags }) => tags[STORE]);
+  const [ours, theirs] = stores.map((store) => (store ? `the store ${store}` : "no store"));
+  const [ourId, theirId] = stores.map((store) => store?.split("@")[0]);
+  const remedy = stores.includes(undefined)
+    ? "stop all hosts of a type before you give it a state, or take that away"
+    : ourId === theirId
+      ? "one is a copy of the other; all hosts must open the same file or database"
+      : "all hosts of a type need the same store, which on several machines is PostgreSQL";
+  const what = `${own.id} hosts ${actorTypeOf(service)} with ${ours}, but ${other.id} with ${theirs}`;
+  return new GrapevineError("store_mismatch", `${what}; ${remedy}`);
+}

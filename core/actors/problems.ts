@@ -1,0 +1,40 @@
+/** Describes failures that no caller waits for. */
+import { GrapevineError } from "../errors.ts";
+import type { ActorCall, CallTarget } from "./call.ts";
+import { actorTypeOf } from "./definition.ts";
+import type { RemoteError } from "./remote-error.ts";
+import { whyNotPortable } from "./values.ts";
+
+const WARNINGS_MAX = 1_000;
+
+/** For a one-way call that has failed. */
+export function lostCall(
+  { service, key }: CallTarget,
+  method: string,
+  cause: GrapevineError | RemoteError,
+): GrapevineError {
+  const what = `the one-way call of ${method} on ${actorTypeOf(service)}/${key}`;
+  const options = { cause, executed: cause.executed, saved: cause.saved };
+  if (!(cause instanceof GrapevineError)) {
+    const why = `${cause.name}: ${cause.message}`;
+    return new GrapevineError("handler_error", `${what} threw ${why}`, options);
+  }
+  const fate = cause.saved === "no" ? "is lost" : "may be lost";
+  return new GrapevineError(cause.short, `${what} ${fate}: ${cause.message}`, options);
+}
+
+/** Finds values that only work while caller and actor share a process. */
+export class PortabilityWarnings {
+  readonly #warned = new Set<string>();
+
+  /** Returns at most one problem for each method. */
+  check({ target, method }: ActorCall, what: string, value: unknown): GrapevineError | undefined {
+    const name = `${method} of ${actorTypeOf(target.service)}`;
+    if (this.#warned.has(name) || this.#warned.size >= WARNINGS_MAX) return undefined;
+    const why = whyNotPortable(value);
+    if (why === undefined) return undefined;
+    this.#warned.add(name);
+    const text = `the ${what} of ${name} would not reach another process unchanged: ${why}`;
+    return new GrapevineError("bad_request", `${text}; use plain data`);
+  }
+}

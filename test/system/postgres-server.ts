@@ -1,0 +1,100 @@
+/** A PostgreSQL server of the test's own, on a free port of the loopback interface. */
+import { execFile, execFileSync } from "node:child_process";
+import { appendFileSync, chownSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { promisify } from "node:util";
+import pg from "pg";
+import { findProgram } from "../programs/programs.ts";
+
+async function freePort(): Promise<number> {
+  const server = createServer();
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as AddressInfo;
+  await new Promise((resolve) => server.close(resolve));
+  return port;
+}
+
+/** The server refuses to run as root. */
+function account(): { uid?: number; gid?: number } {
+  if (process.getuid?.() !== 0) return {};
+  const id = (flag: string) => Number(execFileSync("id", [flag, "nobody"], { encoding: "utf8" }));
+  return { uid: id("-u"), gid: id("-g") };
+}
+
+export class PostgresServer implements AsyncDisposable {
+  port: number;
+  readonly #folder = mkdtempSync(join(tmpdir(), "grapevine-postgres-"));
+  readonly #data = join(this.#folder, "data");
+  readonly #account = account();
+  #databases = 0;
+
+  private constructor(port: number) {
+    this.port = port;
+    const { uid, gid = 0 } = this.#account;
+    if (uid !== undefined) chownSync(this.#folder, uid, gid);
+  }
+
+  /** With `primary`, starts a standby of that server. */
+  static async create(primary?: PostgresServer): Promise<PostgresServer> {
+    const server = new PostgresServer(await freePort());
+    const from = ["-h", "127.0.0.1", "-p", `${primary?.port}`, "-R", "-c", "fast"];
+    const common = ["-D", server.#data, "-U", "postgres", "--no-sync"];
+    if (primary === undefined) await server.#run("initdb", ...common, "-A", "trust", "--no-locale");
+    else await server.#run("pg_basebackup", ...common, ...from);
+    const settings = "listen_addresses = '127.0.0.1'\nunix_socket_directories = ''\n";
+    appendFileSync(join(server.#data, "postgresql.conf"), settings);
+    await server.start();
+    return server;
+  }
+
+  url(database = "postgres"): string {
+    return `postgres://postgres@127.0.0.1:${this.port}/${database}`;
+  }
+
+  /** Creates an empty database, and returns its URL. */
+  async database(): Promise<string> {
+    this.#databases += 1;
+    const name = `test${this.#databases}`;
+    await this.sql(`CREATE DATABASE ${name}`);
+    return this.url(name);
+  }
+
+  async sql(text: string, url = this.url()): Promise<Record<string, unknown>[]> {
+    const client = new pg.Client(url);
+    await client.connect();
+    try {
+      return (await client.query(text)).rows;
+    } finally {
+      await client.end();
+    }
+  }
+
+  start(): Promise<void> {
+    return this.#control("start", "-l", join(this.#folder, "log"), "-o", `-p ${this.port}`);
+  }
+
+  /** Ends the server without a checkpoint, as a crash does. */
+  crash(): Promise<void> {
+    return this.#control("stop", "-m", "immediate");
+  }
+
+  promote(): Promise<void> {
+    return this.#control("promote");
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.crash().catch(() => undefined);
+    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
+  }
+
+  #control(...args: readonly string[]): Promise<void> {
+    return this.#run("pg_ctl", "-D", this.#data, "-w", ...args);
+  }
+
+  async #run(program: string, ...args: readonly string[]): Promise<void> {
+    const path = join(dirname(realpathSync(findProgram("postgres") ?? "postgres")), program);
+    await promisify(execFile)(path, args, { ...this.#account, cwd: this.#folder });
+  }
+}

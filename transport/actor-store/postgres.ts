@@ -1,0 +1,295 @@
+/** A store in PostgreSQL, which any number of machines may share. */
+import { createHash } from "node:crypto";
+import {
+  ABSENT,
+  type Commit,
+  type Entry,
+  type Input,
+  type MessageRow,
+  notReceiving,
+  type Operation,
+  type Output,
+  STORE_FORMAT,
+  type StoreDescription,
+} from "../../core/actors/store/contract.ts";
+import { GrapevineError } from "../../core/errors.ts";
+import {
+  columnsOf,
+  fromSql,
+  type Kind,
+  pageSql,
+  readRow,
+  type SqlRow,
+  type SqlValue,
+} from "./columns.ts";
+import { type Driver, damaged, type NewStore, type PostgresPool, tooNew } from "./contract.ts";
+import { binaryArray } from "./postgres-arrays.ts";
+import { PostgresConnection } from "./postgres-connection.ts";
+import { COMMIT_LISTS, LISTS, type ListName, SCHEMA, SQL_TYPES } from "./postgres-schema.ts";
+
+type Operations = { readonly [Name in Operation]: (input: Input<Name>) => Promise<Output<Name>> };
+type Bytes = Uint8Array;
+
+/** For the statements of operators, which may read or write much. */
+const LONG_TIMEOUT_MS = 600_000;
+/** Keeps two programs from creating the store at once: "grapevin" in ASCII. */
+const CREATION_LOCK = "7454127460278757742";
+
+/** With `fresh`, creates the store unless it exists. */
+export async function openPostgres(
+  location: string | PostgresPool,
+  fresh: NewStore | undefined,
+): Promise<Driver> {
+  const connection = await PostgresConnection.to(location);
+  const { name, query } = connection;
+  try {
+    if (fresh !== undefined) await create(connection, fresh);
+    const [{ id, format } = {}] = await query("SELECT * FROM grapevine.store");
+    if (Number(format) > STORE_FORMAT) throw tooNew(name, Number(format));
+    if (typeof id !== "string") throw damaged(name, "it has no id");
+    const functions = functionsOf(connection, id);
+    const operations = {
+      ...readOperations(functions),
+      ...writeOperations(functions),
+      ...operatorOperations(connection),
+    };
+    return {
+      name,
+      id,
+      place: await placeOf(connection),
+      run: (operation, input) => (operations as Operations)[operation](input),
+      risks: () => risksOf(connection),
+      freeze: () => connection.freeze(),
+      close: () => connection.close(),
+    };
+  } catch (error) {
+    await connection.close();
+    throw error;
+  }
+}
+
+function create(connection: PostgresConnection, { id, status, counterpart }: NewStore) {
+  return connection.transaction(async (query) => {
+    await query(`SELECT pg_advisory_xact_lock(${CREATION_LOCK})`);
+    const existing =
+      "SELECT 1 FROM pg_tables WHERE schemaname = 'grapevine' AND tablename = 'store'";
+    if ((await query(existing)).length > 0) return;
+    await query(SCHEMA);
+    await query("INSERT INTO grapevine.store VALUES ($1, $2, $3, $4)", [
+      id,
+      STORE_FORMAT,
+      status,
+      counterpart,
+    ]);
+  });
+}
+
+/** A standby shares both numbers with its primary, while a restored dump has others. */
+async function placeOf({ query }: PostgresConnection): Promise<string> {
+  const [{ oid } = {}] = await query(
+    "SELECT oid::text FROM pg_database WHERE datname = current_database()",
+  );
+  const [{ system } = {}] = await query(
+    "SELECT system_identifier::text AS system FROM pg_control_system()",
+  ).catch((error: GrapevineError) => {
+    // Some providers withhold the function.
+    if (error.retryable) throw error;
+    return [] as SqlRow[];
+  });
+  return createHash("sha256").update(`${system} ${oid}`).digest("hex");
+}
+
+async function risksOf({ name, query }: PostgresConnection): Promise<readonly string[]> {
+  const standbys = await query(
+    "SELECT 1 FROM pg_stat_replication WHERE current_setting('synchronous_standby_names') = ''",
+  );
+  if (standbys.length === 0) return [];
+  const what = `${name} has only asynchronous standbys, so a failover loses the last acknowledged writes`;
+  return [`${what}; set synchronous_standby_names`];
+}
+
+/** The parameters of a list: one array for each of its fields. */
+function arraysOf(list: ListName, items: readonly object[]): Buffer[] {
+  return Object.entries(LISTS[list]).map(([field, kind]: [string, Kind]) =>
+    binaryArray(
+      kind,
+      items.map((item) => Reflect.get(item, field) as SqlValue),
+    ),
+  );
+}
+
+/** Calls the functions of the schema. */
+function functionsOf(connection: PostgresConnection, id: string) {
+  const call = (name: string, values: readonly unknown[], select = "*") => {
+    const marks = [id, ...values].map((_value, at) => `$${at + 1}`).join(", ");
+    return connection.query(`SELECT ${select} FROM grapevine.${name}(${marks}) AS answer`, [
+      id,
+      ...values,
+    ]);
+  };
+  /** The rows that belong to each item. */
+  const lookUp = async (
+    name: string,
+    list: ListName,
+    items: readonly object[],
+    select?: string,
+  ) => {
+    const groups = items.map((): SqlRow[] => []);
+    for (const row of await call(name, arraysOf(list, items), select))
+      groups[Number(row["ord"]) - 1]?.push(row);
+    return groups;
+  };
+  return { call, lookUp };
+}
+
+type Functions = ReturnType<typeof functionsOf>;
+
+function readOperations({ lookUp }: Functions) {
+  return {
+    load: async (actors) =>
+      (await lookUp("load", "actor", actors)).map(
+        ([{ token = ABSENT, version = 0, state = null } = {}]) => ({
+          token: Number(token),
+          version: Number(version),
+          state: state as Bytes | null,
+        }),
+      ),
+    tokens: async (actors) =>
+      (await lookUp("tokens", "actor", actors)).map(([row]) => Number(row?.["token"] ?? ABSENT)),
+    receipts: async (wanted) =>
+      (await lookUp("find_receipts", "wanted", wanted)).map(([row], at) => {
+        const { fingerprint, result } = (row ?? {}) as { fingerprint: Bytes; result: Bytes };
+        return row ? { id: wanted[at]?.id ?? "", fingerprint, result } : null;
+      }),
+    async entries(ranges) {
+      const spans = ranges.map((range) => ({
+        ...range,
+        low: range.from,
+        high: range.to,
+        most: range.limit,
+        reverse: Number(range.reverse),
+      }));
+      return (await lookUp("find_entries", "span", spans)).map((rows, at) =>
+        sortedEntries(rows, ranges[at]?.reverse === true),
+      );
+    },
+    inboxes: async (actors) =>
+      (await lookUp("inboxes", "actor", actors, "ord, read_at_ms, (message).*")).map(inboxOf),
+  } satisfies Partial<Operations>;
+}
+
+function writeOperations({ call }: Functions) {
+  const count = async (name: string, value: unknown) =>
+    Number((await call(name, [value]))[0]?.["answer"]);
+  return {
+    async commit(commits) {
+      const lists = listsOf(commits);
+      const rows = await call(
+        "commit_turns",
+        COMMIT_LISTS.flatMap((list) => arraysOf(list, lists[list])),
+      );
+      const refused = new Set(rows.map(({ answer }) => Number(answer)));
+      return commits.map((_commit, at) => !refused.has(at + 1));
+    },
+    takeDue: async ({ types, limit, restMs }) =>
+      (await call("take_due", [binaryArray("text", types), limit, restMs])).map(
+        ({ type, key }) => ({
+          type: String(type),
+          key: String(fromSql("name", key)),
+        }),
+      ),
+    sweep: (limit) => count("sweep", limit),
+    erase: ({ type, key, token }) =>
+      call("erase", [type, Buffer.from(key), token]).then(() => null),
+    retry: (message) => count("retry", message),
+  } satisfies Partial<Operations>;
+}
+
+function sortedEntries(rows: readonly SqlRow[], isReverse: boolean): Entry[] {
+  return rows
+    .map(({ id, value }) => ({ id: id as Bytes, value: value as Bytes }))
+    .sort((one, other) => Buffer.compare(one.id, other.id) * (isReverse ? -1 : 1));
+}
+
+function inboxOf(rows: readonly SqlRow[]) {
+  const messages = rows
+    .filter(({ id }) => id !== null)
+    .map((row) => readRow("messages", row) as MessageRow)
+    .sort((one, other) => Number(one.dueAtMs) - Number(other.dueAtMs) || one.id - other.id);
+  return { nowMs: Number(rows[0]?.["read_at_ms"]), messages };
+}
+
+function listsOf(
+  commits: readonly Commit[],
+): Record<(typeof COMMIT_LISTS)[number], readonly object[]> {
+  const effects = (of: (commit: Commit) => readonly object[]) =>
+    commits.flatMap((commit, at) =>
+      of(commit).map((effect) => ({ n: at + 1, type: commit.type, key: commit.key, ...effect })),
+    );
+  return {
+    turn: commits,
+    cleared: effects(({ clears }) => (clears ? [{}] : [])),
+    entry: effects(({ entries }) => entries),
+    consumed: effects(({ consumed }) => consumed.map((id) => ({ id }))),
+    postponed: effects(({ postponed }) => postponed),
+    canceled: effects(({ canceled }) => canceled.map((name) => ({ name }))),
+    // A due time of 0 would put a reminder among the messages.
+    sent: effects(({ sent, token }) =>
+      sent.map((message) => ({
+        ...message,
+        nonce: token,
+        atMs: message.atMs === 0 ? 1 : message.atMs,
+      })),
+    ),
+    receipt: effects(({ receipts }) => receipts),
+  };
+}
+
+function operatorOperations(connection: PostgresConnection) {
+  return {
+    async describe() {
+      const [row] = await connection.query("SELECT * FROM grapevine.store");
+      if (row === undefined)
+        throw new GrapevineError("store_damaged", `${connection.name} has no id`);
+      return row as unknown as StoreDescription;
+    },
+    setStatus: ({ from, to, counterpart }) =>
+      connection.transaction(async (query) => {
+        await query("LOCK TABLE grapevine.store IN EXCLUSIVE MODE");
+        const sql =
+          "UPDATE grapevine.store SET status = $1, counterpart = $2 WHERE status = $3 RETURNING 1";
+        return (await query(sql, [to, counterpart, from])).length > 0;
+      }),
+    async page(query) {
+      const { text, values } = pageSql(query, "grapevine.", "$");
+      const buffers = values.map((value) =>
+        value instanceof Uint8Array ? Buffer.from(value) : value,
+      );
+      const rows = await connection.query(text, buffers, LONG_TIMEOUT_MS);
+      return rows.map((row) => readRow(query.table, row));
+    },
+    receive: ({ table, rows }) =>
+      connection.transaction(async (query) => {
+        const [{ status } = {}] = await query("SELECT status FROM grapevine.store FOR SHARE");
+        if (status !== "receiving") throw notReceiving(connection.name);
+        if (rows === null) return query(`TRUNCATE grapevine.${table}`).then(() => null);
+        const wake = { field: "dueAtMs", column: "wake_at_ms", kind: "number" } as const;
+        const columns = [...columnsOf(table), ...(table === "messages" ? [wake] : [])];
+        const sql = `INSERT INTO grapevine.${table} (${columns.map(({ column }) => column).join(", ")})
+          SELECT * FROM unnest(${columns.map(({ kind }, at) => `$${at + 1}::${SQL_TYPES[kind]}[]`).join(", ")})`;
+        const arrays = columns.map(({ field, kind }) =>
+          binaryArray(
+            kind,
+            rows.map((row) => Reflect.get(row, field)),
+          ),
+        );
+        await query(sql, arrays, LONG_TIMEOUT_MS);
+        if (table === "messages") {
+          await query(
+            "SELECT setval(pg_get_serial_sequence('grapevine.messages', 'id'), max(id)) FROM grapevine.messages",
+          );
+        }
+        return null;
+      }),
+  } satisfies Partial<Operations>;
+}
