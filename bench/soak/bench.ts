@@ -1,8 +1,8 @@
 /**
  * The memory of two agents while instances, policies and other agents come and go under requests. It
  * must be flat once the buffers are full. `--minutes` sets the duration; `--only fast` churns ten
- * times as fast. If SNAPSHOTS names a directory, heap snapshots of the middle and the end go there;
- * writing them raises the RSS.
+ * times as fast. If SNAPSHOTS names a directory, heap snapshots of agent b in the middle and at the
+ * end go there; writing them raises its RSS.
  */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -63,7 +63,7 @@ async function watch(agent: AgentProcess, options: BenchOptions): Promise<Sample
   for (let at = 1; at <= SAMPLES; at += 1) {
     await sleep(Math.max(0, startedAt + (at * minutes * 60_000) / SAMPLES - performance.now()));
     const minute = (performance.now() - startedAt) / 60_000;
-    const isKept = folder !== undefined && at % (SAMPLES / 2) === 0;
+    const isKept = folder !== undefined && agent.name === "b" && at % (SAMPLES / 2) === 0;
     const snapshot = isKept ? join(folder, `${agent.name}-${at}.heapsnapshot`) : undefined;
     const megabytes = await measure(agent, snapshot);
     samples.push({ minute, megabytes });

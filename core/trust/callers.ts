@@ -8,21 +8,20 @@ import type { NodeId } from "../types.ts";
 import { type Certificate, maySpeakFor, readCertificate } from "./certificate.ts";
 
 interface Peer {
-  readonly bytes: Uint8Array;
   readonly certificate: Certificate;
   /** SPIFFE ids by claimed workload. */
   readonly ids: Map<string, string>;
 }
 
-/** The limits of cached peers, and of cached claims per peer. A full cache is cleared. */
-const PEERS_MAX = 4_096;
+/** Cached claims per peer. A full cache is cleared. */
 const CLAIMS_MAX = 1_024;
 const SPIFFE_ID = /^spiffe:\/\/[^/]+\/(?:ns\/([^/]+)\/sa\/([^/]+)|node\/([^/]+))$/;
 
 export class Callers {
   readonly #certificateOf: (peer: NodeId) => Uint8Array | undefined;
   readonly #onForeignClaim: (peer: NodeId, workload: string) => void;
-  readonly #peers = new Map<NodeId, Peer>();
+  /** By certificate, so that an entry goes with the link that holds it. */
+  readonly #peers = new WeakMap<Uint8Array, Peer>();
 
   /**
    * `certificateOf`: returns the peer's verified certificate. `onForeignClaim`: called once for
@@ -40,13 +39,13 @@ export class Callers {
   identify(peer: NodeId, named: string): string {
     const workload = named === "" || isWorkload(named) ? named : "";
     const bytes = this.#certificateOf(peer);
-    let known = this.#peers.get(peer);
-    if (known === undefined || known.bytes !== bytes) {
-      const certificate = bytes && readCertificate(bytes);
-      if (bytes === undefined || certificate === undefined) return "";
-      if (this.#peers.size >= PEERS_MAX) this.#peers.clear();
-      known = { bytes, certificate, ids: new Map() };
-      this.#peers.set(peer, known);
+    if (bytes === undefined) return "";
+    let known = this.#peers.get(bytes);
+    if (known === undefined) {
+      const certificate = readCertificate(bytes);
+      if (certificate === undefined) return "";
+      known = { certificate, ids: new Map() };
+      this.#peers.set(bytes, known);
     }
     const { certificate, ids } = known;
     const id = ids.get(workload);

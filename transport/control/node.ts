@@ -28,6 +28,7 @@ import {
   toMultiaddrText,
 } from "../addresses.ts";
 import { coalesceWrites } from "./coalesce.ts";
+import { forgetDepartedPeers } from "./departed-peers.ts";
 import { gossipService } from "./gossip.ts";
 import { GossipRepair } from "./gossip-repair.ts";
 import { Guests } from "./guests.ts";
@@ -97,8 +98,9 @@ export async function createControlNode(options: ControlNodeOptions): Promise<Co
       inboundStreamProtocolNegotiationTimeout: STREAM_NEGOTIATION_MS_MAX,
       outboundStreamProtocolNegotiationTimeout: STREAM_NEGOTIATION_MS_MAX,
     },
-    // Without known addresses, libp2p cannot dial on its own.
-    peerStore: { addressFilter: () => false },
+    // Without known addresses, libp2p cannot dial on its own. It would also expire such a peer while
+    // it is connected, and then not tell gossipsub when it disconnects.
+    peerStore: { addressFilter: () => false, maxPeerAge: Number.POSITIVE_INFINITY },
     services: {
       identify: identify({ maxObservedAddresses: 1, timeout: STREAM_NEGOTIATION_MS_MAX }),
       gossip: gossipService(options.topics),
@@ -114,6 +116,7 @@ export async function createControlNode(options: ControlNodeOptions): Promise<Co
     forgetAddressUpdate(components);
     throw listenError(options.bind, cause);
   }
+  forgetDepartedPeers(node);
   const { gossip } = node.services;
   return {
     gossip,
