@@ -131,6 +131,7 @@ export class DataNode<Instance extends LocalInstance> {
       inboundPolicies: this.inboundPolicies,
       chains: this.#chains,
       callerOf: (peer, workload) => this.callers.identify(peer, workload),
+      servesGateway: (peer, gateway) => this.callers.servesGateway(peer, gateway),
       self,
       clock,
       find: options.findInstance,

@@ -105,7 +105,13 @@ function statusOfKind(
   }
   if (document.kind === EXTERNAL_HOST_KIND) return externalHostStatus(document, index);
   if (document.kind === BACKEND_TLS_KIND)
-    return backendTlsStatus(document, documents, index, isKnown);
+    return backendTlsStatus(
+      document,
+      documents,
+      index,
+      isKnown,
+      (service) => facts.service?.(service)?.instances ?? [],
+    );
   if (!isRoute(document)) return undefined;
   const route = new Route(document);
   const parents = (route.spec.parentRefs ?? []).flatMap((parentRef) => {

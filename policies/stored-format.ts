@@ -30,6 +30,7 @@ const PROTECTIONS: readonly Protection[] = [
   ofKind(2, "BackendTLSPolicy"),
   ofKind(2, "XBackend", "has subjectAltNames", "spec.tls.validation.subjectAltNames.*.type"),
   ofKind(2, "XBackend", "names its port", "spec.port.name"),
+  ofKind(2, "XBackend", "has a client certificate", "spec.tls.clientCertificateRef.name"),
 ];
 
 export const FORMAT_MAX = Math.max(...PROTECTIONS.map(({ format }) => format));

@@ -18,7 +18,7 @@ export function outsideTarget(host: string, port: number, remote: string): Upstr
  * not relay. Tunnels carry what the client has encrypted itself, unless only the agent can encrypt it.
  */
 export function externalTarget(
-  { host, port, tls, protocol, service }: ExternalHost,
+  { host, port, tls, protocol, service, refusal }: ExternalHost,
   kind: "http" | "tcp",
   remote: string | undefined,
 ): UpstreamTarget | GrapevineError {
@@ -28,5 +28,5 @@ export function externalTarget(
   }
   const target = outsideTarget(host, port, remote);
   const isEncrypting = kind === "http" || protocol === "tcp";
-  return tls === undefined || !isEncrypting ? target : { ...target, tls };
+  return tls === undefined || !isEncrypting ? target : (refusal ?? { ...target, tls });
 }

@@ -8,10 +8,9 @@ const secured = new WeakMap<UpstreamTarget, WeakMap<ExternalTls, UpstreamTarget>
 
 export function securedTarget(
   target: UpstreamTarget,
-  tls: ExternalTls | GrapevineError | undefined,
+  tls: ExternalTls | GrapevineError,
   kind: "http" | "tcp",
 ): UpstreamTarget | GrapevineError {
-  if (tls === undefined) return target;
   if (tls instanceof GrapevineError) return tls;
   // Tunnels and requests share a pool, so their difference must be in its key.
   if (kind === "tcp") return { ...target, tls: { ...tls, id: `${tls.id} for tunnels` } };

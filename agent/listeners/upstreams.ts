@@ -19,6 +19,8 @@ import { flushAtTurnEnd } from "../../transport/loop/turn-end.ts";
 import type { Maintenance } from "../registrations/maintenance.ts";
 import type { Registrations } from "../registrations/registrations.ts";
 import type { ServedRequests } from "../telemetry/served-requests.ts";
+import { ClientIdentities } from "./client-identities.ts";
+import type { SecretReader } from "./gateway-listeners.ts";
 import { externalTarget, outsideTarget } from "./outside.ts";
 import { http2Target, securedTarget } from "./secured-targets.ts";
 
@@ -30,6 +32,7 @@ interface Instances {
 
 export class Upstreams {
   readonly #self: NodeId;
+  readonly #identities: ClientIdentities;
   readonly #clock: Clock;
   readonly #instances: Instances;
   readonly #dialer = createNetDialer();
@@ -37,12 +40,13 @@ export class Upstreams {
   #serving: Dispatcher<LocalInstance, UpstreamTarget> | undefined;
 
   constructor(
-    self: NodeId,
+    self: SecretReader,
     clock: Clock,
     instances: Instances,
     served: Pick<ServedRequests, "add">,
   ) {
-    this.#self = self;
+    this.#self = self.id;
+    this.#identities = new ClientIdentities(self);
     this.#clock = clock;
     this.#instances = instances;
     this.#served = served;
@@ -68,11 +72,12 @@ export class Upstreams {
       limits: POOL_DEFAULTS,
       flushSoon: flushAtTurnEnd,
       gate,
-      targetOf: (instance, port, kind, client, through) => {
+      targetOf: (instance, port, kind, client, through, gateway) => {
         const { service, id } = instance;
         const { registrations, maintenance, routing } = this.#instances;
         const external = routing().externalHosts.get(service);
-        if (external === instance) return externalTarget(external, kind, client);
+        if (external === instance)
+          return this.#identities.add(externalTarget(external, kind, client));
         const what = `instance ${id} of ${service}`;
         if (maintenance.covers(service, id)) {
           return new GrapevineError("draining", `${what} is in maintenance`);
@@ -82,13 +87,11 @@ export class Upstreams {
         // A tunnel to a server of requests carries the caller's own TLS.
         if (kind === "tcp" && instance.protocol !== "tcp") return target;
         const listening = "port" in target ? target.port : undefined;
-        return securedTarget(
-          target,
-          routing().instanceTls?.find(instance, port, listening, through),
-          kind,
-        );
+        const tls = routing().instanceTls?.find(instance, port, listening, through, gateway);
+        return tls === undefined ? target : this.#identities.add(securedTarget(target, tls, kind));
       },
       forHttp2: http2Target,
+      isSecure: ({ tls }) => tls !== undefined,
       outside: outsideTarget,
       speaksHttp2: ({ service }, port) => this.#instances.routing().speaksHttp2(service, port),
     });

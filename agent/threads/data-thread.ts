@@ -81,7 +81,8 @@ export class DataThread {
     this.#options = options;
     const { setup, clock, post, trust } = options;
     this.#view = emptyView(setup.self);
-    this.#gateways = new GatewayListeners({ id: setup.self, secretKey: setup.privateKey });
+    const reader = { id: setup.self, secretKey: setup.privateKey };
+    this.#gateways = new GatewayListeners(reader);
     this.#outbox = new Outbox(post, clock);
     this.#calls = new ForwardedCalls(post, (peer) => this.#node.links.certificateOf(peer));
     const instances = {
@@ -89,7 +90,7 @@ export class DataThread {
       maintenance: this.#instances,
       routing: () => this.#node.routing,
     };
-    this.#upstreams = new Upstreams(setup.self, clock, instances, {
+    this.#upstreams = new Upstreams(reader, clock, instances, {
       add: (attempt, ms) => this.#outbox.addServed(attempt, ms),
     });
     this.#node = this.#createNode(trust.certificate);

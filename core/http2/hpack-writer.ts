@@ -12,6 +12,7 @@ const AUTHORITY = 1;
 const METHOD = 2;
 const PATH = 4;
 const SCHEME_HTTP = 6;
+const SCHEME_HTTPS = 7;
 const STATUS = 8;
 const STATUSES: Readonly<Record<number, number>> = {
   200: 8,
@@ -74,11 +75,17 @@ export function writeStatus(status: number, to: number): number {
 }
 
 /** Writes the pseudo-header fields of a request whose neutral head begins at `at`. */
-export function writeRequestLine(at: number, authority: number, authorityEnd: number, to: number) {
+export function writeRequestLine(
+  at: number,
+  authority: number,
+  authorityEnd: number,
+  isSecure: boolean,
+  to: number,
+) {
   let end = at;
   while (memory[end] !== SPACE) end += 1;
   let next = writeNamed(METHOD, at, end, to);
-  memory[next] = 0x80 | SCHEME_HTTP;
+  memory[next] = 0x80 | (isSecure ? SCHEME_HTTPS : SCHEME_HTTP);
   next = writeNamed(AUTHORITY, authority, authorityEnd, next + 1);
   const path = end + 1;
   for (end = path; memory[end] !== SPACE; ) end += 1;

@@ -40,7 +40,7 @@ export interface DispatcherOptions<Instance extends LocalInstance, Target>
   /**
    * Returns where the instance serves a service port, or why it accepts no requests. `client`: the
    * address of the client, where the instance is a server outside the mesh. `through`: the last
-   * other service that led to the instance.
+   * other service that led to the instance. `gateway`: the one whose client certificate is to be presented, or "".
    */
   readonly targetOf: (
     instance: Instance,
@@ -48,9 +48,12 @@ export interface DispatcherOptions<Instance extends LocalInstance, Target>
     kind: "http" | "tcp",
     client: string | undefined,
     through: ServiceKey | undefined,
+    gateway: string,
   ) => Target | GrapevineError;
   /** Returns the target to dial for HTTP/2, if that differs. */
   readonly forHttp2?: (target: Target) => Target;
+  /** Whether connections to the target use TLS. */
+  readonly isSecure?: (target: Target) => boolean;
   /** Returns the target for a server outside the mesh. `remote`: the address of the client. */
   readonly outside: (host: string, port: number, remote: string) => Target;
   /** Whether the instance speaks HTTP/2 there although it is registered as "http". */
@@ -200,7 +203,7 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     peer: NodeId,
     isTunnel: boolean,
     opening: Opening,
-    { addressed }: OpeningExtension,
+    { addressed, gateway }: OpeningExtension,
   ): Place<Instance, Target> | GrapevineError {
     const { self, gate, targetOf, outside, speaksHttp2 } = this.#options;
     const { name, port } = opening;
@@ -218,7 +221,11 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     const wanted = wantedBy(opening);
     const instance = gate.find(peer, wanted, kind);
     if (instance instanceof GrapevineError) return instance;
-    const target = targetOf(instance, port, kind, client, addressed.at(-1)?.service);
+    if (gateway !== "" && !gate.servesGateway(peer, gateway)) {
+      const message = `the certificate of the calling agent does not permit Gateway ${gateway}`;
+      return new GrapevineError("access_denied", message);
+    }
+    const target = targetOf(instance, port, kind, client, addressed.at(-1)?.service, gateway);
     if (target instanceof GrapevineError) return target;
     const { protocol } = instance;
     const isHttp2 = protocol === "h2c" || protocol === "grpc" || speaksHttp2(instance, port);
@@ -262,7 +269,12 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     const key = this.#options.dialer.keyOf(target);
     const known = this.#http2Pools.get(key);
     if (known !== undefined) return known;
-    const pool = new Http2Pool(this.#options.forHttp2?.(target) ?? target, this.#options);
+    const { forHttp2, isSecure } = this.#options;
+    const pool = new Http2Pool(
+      forHttp2?.(target) ?? target,
+      this.#options,
+      isSecure?.(target) === true,
+    );
     this.#http2Pools.set(key, pool);
     this.#watch();
     return pool;

@@ -39,6 +39,8 @@ export interface GateOptions<Instance extends LocalInstance> {
   readonly inboundPolicies?: InboundPolicies;
   /** Who calls, as far as the certificate of `peer` lets it speak for the workload. */
   readonly callerOf?: (peer: NodeId, workload: string) => string;
+  /** Whether the certificate of `peer` permits the Gateway "NAMESPACE/NAME". */
+  readonly servesGateway?: (peer: NodeId, gateway: string) => boolean;
   readonly chains?: CallChains;
   /** Default INBOUND_IN_FLIGHT_MAX and INBOUND_PER_INSTANCE_MAX. */
   readonly inFlightMax?: number;
@@ -66,7 +68,7 @@ export interface GateWatcher<Instance> {
 /** What serving requests takes of a gate. */
 export type Entrance<Instance extends LocalInstance> = Pick<
   Gate<Instance>,
-  "connections" | "find" | "callerOf" | "admit" | "watch"
+  "connections" | "find" | "callerOf" | "servesGateway" | "admit" | "watch"
 >;
 
 const SERVER_ERROR = 500;
@@ -138,6 +140,10 @@ export class Gate<Instance extends LocalInstance> {
   /** Who calls, as a SPIFFE id; "" if nothing tells. */
   callerOf(peer: NodeId, workload: string): string {
     return this.#options.callerOf?.(peer, workload) ?? "";
+  }
+
+  servesGateway(peer: NodeId, gateway: string): boolean {
+    return this.#options.servesGateway?.(peer, gateway) === true;
   }
 
   /** Lets an attempt at an instance in, or returns why it is refused. */

@@ -44,12 +44,14 @@ const ADDED_FIELDS = 5;
 export class Http2Pool<Target> {
   readonly name: string;
   readonly #target: Target;
+  readonly #isSecure: boolean;
   readonly #options: PoolOptions<Target>;
   readonly #connections = new Set<SharedConnection>();
   /** How many requests the instance accepts on a connection, as far as known. */
   #streamsMax = STREAMS_MAX;
 
-  constructor(target: Target, options: PoolOptions<Target>) {
+  constructor(target: Target, options: PoolOptions<Target>, isSecure: boolean) {
+    this.#isSecure = isSecure;
     this.name = options.dialer.nameOf(target);
     this.#target = target;
     this.#options = options;
@@ -65,6 +67,7 @@ export class Http2Pool<Target> {
     hasDeadline: boolean,
   ): void {
     const served = new Http2UpstreamRequest(stream, this.name, attempt, this.#options.clock);
+    served.isSecure = this.#isSecure;
     served.hasDeadline = hasDeadline;
     served.isPatient = hasDeadline || head.isGrpc;
     // nginx closes the whole connection when it gets trailers, as it does for a large head.

@@ -73,6 +73,8 @@ export class Http2UpstreamRequest implements StreamEnd, StreamHandler {
   /** Its caller decides how long to wait for the response. */
   isPatient = false;
   hasDeadline = false;
+  /** Its connection uses TLS. */
+  isSecure = false;
   #hasHead = false;
   #isOver = false;
   #hasReadEnough = false;
@@ -113,7 +115,7 @@ export class Http2UpstreamRequest implements StreamEnd, StreamHandler {
   /** Sends the request whose neutral head is in SCRATCH; its body begins at `at`. */
   start(connection: Http2Connection, word: number, at: number, end: number): void {
     const isLast = isLastFrame(word);
-    this.#open(connection, writeHead, isLast && at === end);
+    this.#open(connection, this.isSecure ? writeSecureHead : writeHead, isLast && at === end);
     if (at < end) this.#send(at, end, isLast);
     else if (isLast) this.#end = NO_BYTES;
   }
@@ -121,7 +123,7 @@ export class Http2UpstreamRequest implements StreamEnd, StreamHandler {
   /** Keeps the same until `startHeld`. */
   hold(word: number, at: number, end: number): void {
     const isLast = isLastFrame(word);
-    this.#heldBlock = memory.slice(TEXT, writeHead(TEXT));
+    this.#heldBlock = memory.slice(TEXT, writeHead(TEXT, this.isSecure));
     this.#send(at, end, isLast);
   }
 
@@ -371,15 +373,19 @@ function malformation(): string | undefined {
 }
 
 /** Encodes the neutral head in SCRATCH. */
-function writeHead(to: number): number {
+function writeHead(to: number, isSecure = false): number {
   const { authority, authorityEnd } = head;
   // HTTP/2 has neither this field nor the 101 that it asks for.
   if (head.upgrade !== 0) removeFields(["upgrade"]);
   return writeLines(
     section.start,
     head.end,
-    writeRequestLine(SCRATCH, authority, authorityEnd, to),
+    writeRequestLine(SCRATCH, authority, authorityEnd, isSecure, to),
   );
+}
+
+function writeSecureHead(to: number): number {
+  return writeHead(to, true);
 }
 
 /** A request that asks for an upgrade has no body, but its stream stays open. */

@@ -84,6 +84,11 @@ export class AppliedRoutes {
     return this.#destination.kind === "mesh" ? this.#destination.parent : undefined;
   }
 
+  /** The Gateway whose client certificate the request is to be sent with. */
+  get gateway(): string | undefined {
+    return this.#destination.kind === "mesh" ? this.#destination.gateway : undefined;
+  }
+
   /** Rewrites the head in SCRATCH. Returns the response if the route answers the request itself. */
   apply(request: OutboundRequest, record: Draft<DecisionRecord>): DirectAnswer | undefined {
     const decision = decide(request, this.#options);
@@ -95,6 +100,8 @@ export class AppliedRoutes {
     const isToService = request.entry === undefined && request.destination.kind === "mesh";
     const parent = isToService ? request.destination.service : undefined;
     this.#destination = { kind: "mesh", ...decision.backend, instance: decision.instance, parent };
+    const { gateway } = decision;
+    if (gateway !== undefined) this.#destination = { ...this.#destination, gateway };
     this.#forwarding = decision;
     this.#isSticky = decision.session !== undefined;
     return undefined;
@@ -109,7 +116,7 @@ export class AppliedRoutes {
     const view = this.#options.view();
     const instances = view.services.get(known.service)?.instances ?? [];
     if (!instances.some((each) => each.id === known.instance && isUsable(each, view))) return;
-    this.#destination = { ...known, parent: chosen.parent };
+    this.#destination = { ...known, parent: chosen.parent, gateway: chosen.gateway };
     this.#isSticky = true;
     if (record.route !== null) record.route = { ...record.route, backend: known.service };
   }
@@ -121,9 +128,9 @@ export class AppliedRoutes {
 
   /** What the agent at the other end of the carrier must know besides the instance. */
   extensionFor(carrier: Carrier, to: InstanceView | undefined, request: OutboundRequest): string {
-    const { parent } = this;
+    const { parent, gateway } = this;
     const isPlain = parent === undefined && this.#pin === undefined && to?.registered === undefined;
-    if (isPlain || !carrier.acceptsExtension) return "";
+    if ((isPlain && gateway === undefined) || !carrier.acceptsExtension) return "";
     this.#pin?.agents.add(carrier.peer);
     const own = to?.registered?.service ?? to?.service;
     const isCopy = request.isMirror === true;
@@ -136,6 +143,7 @@ export class AppliedRoutes {
       selecting: to === undefined || to.service === own ? "" : to.service,
       pin: this.#pin?.id ?? "",
       path: isRewritten ? request.head.path : "",
+      gateway,
     });
   }
 

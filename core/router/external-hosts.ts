@@ -4,6 +4,8 @@
  * any service.
  */
 
+import type { GrapevineError } from "../errors.ts";
+import type { PolicyDocument } from "../policy.ts";
 import type { ServiceKey } from "../types.ts";
 import type { LocalInstance } from "../view.ts";
 
@@ -14,6 +16,8 @@ export interface ExternalHost extends LocalInstance {
   readonly authority: string;
   /** Undefined if the agent does not add TLS. */
   readonly tls: ExternalTls | undefined;
+  /** Why the agent cannot add the TLS that was declared. */
+  readonly refusal?: GrapevineError;
 }
 
 export interface ExternalTls {
@@ -28,6 +32,10 @@ export interface ExternalTls {
   /** PEM; undefined for the system's trust store. */
   readonly authorities: readonly string[] | undefined;
   readonly protocols: readonly string[];
+  /** The encrypted Secret with the certificate to present. */
+  readonly clientSecret?: PolicyDocument;
+  /** Its certificate and key as PEM, once the agent has decrypted it. */
+  readonly identity?: { readonly cert: string; readonly key: string };
 }
 
 export interface ExternalHosts {

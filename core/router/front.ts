@@ -18,6 +18,8 @@ export type Destination =
       readonly port: number;
       /** The service that the caller addressed, if one of its routes chose this one. */
       readonly parent?: ServiceKey | undefined;
+      /** The Gateway whose route chose it, if that has a client certificate. */
+      readonly gateway?: string | undefined;
     }
   | { readonly kind: "outside"; readonly host: string; readonly port: number };
 

@@ -28,7 +28,7 @@ export class Mirror implements Caller {
   constructor(
     owner: Requests,
     front: OutboundRequest,
-    to: Backend & Pick<MeshDestination, "parent">,
+    to: Backend & Pick<MeshDestination, "parent" | "gateway">,
     bodyKind: number,
     at: number,
     end: number,

@@ -199,9 +199,9 @@ export class Request implements StreamEnd, CarrierWaiter {
   }
 
   #mirror(bodyKind: number, at: number, end: number): void {
-    const { parent } = this.#routes;
+    const { parent, gateway } = this.#routes;
     this.#mirrors = this.#routes.mirrors.map(
-      (to) => new Mirror(this.#owner, this.#front, { ...to, parent }, bodyKind, at, end),
+      (to) => new Mirror(this.#owner, this.#front, { ...to, parent, gateway }, bodyKind, at, end),
     );
   }
 

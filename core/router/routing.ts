@@ -34,12 +34,14 @@ export interface InstanceTls {
   /**
    * The TLS for a service port of an instance; undefined for plain text, and an error if its policy
    * is invalid. `listening`: the port of the process. `through`: the last service that led to it.
+   * `gateway`: the one whose client certificate is to be presented.
    */
   find(
     instance: LocalInstance,
     port: number,
     listening: number | undefined,
     through: ServiceKey | undefined,
+    gateway?: string,
   ): ExternalTls | GrapevineError | undefined;
 }
 
@@ -130,6 +132,8 @@ export interface Forwarding {
   readonly mirrors: readonly Backend[];
   readonly limits: AttemptLimits;
   readonly session: Session | undefined;
+  /** The Gateway of the route, if that has a client certificate. */
+  readonly gateway?: string;
 }
 
 /** 0 and undefined mean the mesh's default. */

@@ -1,8 +1,8 @@
 /**
  * What an opening says besides the instance, from link protocol 4 on. Most requests need none of it.
- * The text has five fields, separated by spaces and empty where they do not apply:
+ * The text has six fields, separated by spaces and empty where they do not apply:
  *
- *     parent | parent for access only | selecting service | pin | path before a route rewrote it
+ *     parent | parent for access only | selecting service | pin | path before a route rewrote it | Gateway
  */
 import { internalize } from "../collections/internalize.ts";
 import { memoize } from "../collections/memoize.ts";
@@ -22,6 +22,8 @@ export interface OpeningExtension {
   readonly addressed: readonly Addressed[];
   /** Names the client connection that owns the connection to the instance; "" if that is shared. */
   readonly pin: string;
+  /** The Gateway whose client certificate an instance that speaks TLS is to get; mostly "". */
+  readonly gateway: string;
 }
 
 export interface ExtensionFields {
@@ -33,9 +35,10 @@ export interface ExtensionFields {
   readonly selecting: string;
   readonly pin: string;
   readonly path: string;
+  readonly gateway?: string | undefined;
 }
 
-export const NO_EXTENSION: OpeningExtension = { addressed: [], pin: "" };
+export const NO_EXTENSION: OpeningExtension = { addressed: [], pin: "", gateway: "" };
 
 /** A frame has no room for a second path of full length. */
 const PATH_CHARS_MAX = 8 * 1024;
@@ -48,17 +51,20 @@ export function formatExtension({
   selecting,
   pin,
   path,
+  gateway = "",
 }: ExtensionFields): string {
-  if (parent === "" && selecting === "" && pin === "") return "";
+  if (parent === "" && selecting === "" && pin === "" && gateway === "") return "";
   const parents = isAccessOnly ? ` ${parent}` : `${parent} `;
   const query = path.indexOf("?");
   const place = query < 0 ? path : path.slice(0, query);
-  return `${parents} ${selecting} ${pin} ${place.length > PATH_CHARS_MAX ? AMBIGUOUS_PATH : place}`;
+  const text = `${parents} ${selecting} ${pin} ${place.length > PATH_CHARS_MAX ? AMBIGUOUS_PATH : place}`;
+  return gateway === "" ? text : `${text} ${gateway}`;
 }
 
 /** Ignores fields that later versions may append. */
 export const parseExtension = memoize((text): OpeningExtension => {
-  const [parent = "", checked = "", selecting = "", pin = "", path = ""] = text.split(" ");
+  const [parent = "", checked = "", selecting = "", pin = "", path = "", gateway = ""] =
+    text.split(" ");
   const addressed = [
     { service: parent, isAccessOnly: false, path },
     { service: checked, isAccessOnly: true, path },
@@ -66,5 +72,5 @@ export const parseExtension = memoize((text): OpeningExtension => {
   ]
     .filter(({ service }) => service !== "")
     .map((each) => ({ ...each, service: internalize(each.service) as ServiceKey }));
-  return { addressed, pin };
+  return { addressed, pin, gateway };
 });

@@ -5,7 +5,7 @@
  */
 import { isLabel } from "../names.ts";
 import type { NodeId } from "../types.ts";
-import { type Certificate, maySpeakFor, readCertificate } from "./certificate.ts";
+import { type Certificate, maySpeakFor, permits, readCertificate } from "./certificate.ts";
 
 interface Peer {
   readonly certificate: Certificate;
@@ -38,21 +38,32 @@ export class Callers {
   /** `named`: the workload that the peer calls for, as "NAMESPACE/NAME"; "" if unspecified. */
   identify(peer: NodeId, named: string): string {
     const workload = named === "" || isWorkload(named) ? named : "";
-    const bytes = this.#certificateOf(peer);
-    if (bytes === undefined) return "";
-    let known = this.#peers.get(bytes);
-    if (known === undefined) {
-      const certificate = readCertificate(bytes);
-      if (certificate === undefined) return "";
-      known = { certificate, ids: new Map() };
-      this.#peers.set(bytes, known);
-    }
+    const known = this.#find(peer);
+    if (known === undefined) return "";
     const { certificate, ids } = known;
     const id = ids.get(workload);
     if (id !== undefined) return id;
     if (ids.size >= CLAIMS_MAX) ids.clear();
     const found = this.#judge(peer, certificate, workload);
     ids.set(workload, found);
+    return found;
+  }
+
+  /** Whether the peer's certificate permits the Gateway "NAMESPACE/NAME". */
+  servesGateway(peer: NodeId, gateway: string): boolean {
+    const [namespace = "", name = ""] = gateway.split("/");
+    return permits(this.#find(peer)?.certificate.gateways ?? [], namespace, name);
+  }
+
+  #find(peer: NodeId): Peer | undefined {
+    const bytes = this.#certificateOf(peer);
+    if (bytes === undefined) return undefined;
+    const known = this.#peers.get(bytes);
+    if (known !== undefined) return known;
+    const certificate = readCertificate(bytes);
+    if (certificate === undefined) return undefined;
+    const found = { certificate, ids: new Map() };
+    this.#peers.set(bytes, found);
     return found;
   }
 

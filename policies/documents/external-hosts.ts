@@ -1,6 +1,6 @@
 /** XBackend (Gateway API): a server outside the mesh, and the protocol to use with it. */
 import { type TlsValidation, tlsValidation } from "./backend-tls.ts";
-import { PORT, PRECISE_HOSTNAME } from "./references.ts";
+import { OBJECT_REF, PORT, PRECISE_HOSTNAME } from "./references.ts";
 import { choice, isAbsent, object, type Rule, text } from "./schema.ts";
 
 /** The API group of Gateway API's experimental kinds. */
@@ -14,7 +14,8 @@ export interface ExternalHostSpec {
   readonly externalHostname: { readonly hostname: string };
   readonly protocol?: (typeof PROTOCOLS)[number];
   readonly tls?: {
-    readonly mode: "None" | "ServerOnly";
+    readonly mode: "None" | "ServerOnly" | "ClientAndServer";
+    readonly clientCertificateRef?: { readonly name: string };
     readonly validation?: TlsValidation;
   };
 }
@@ -42,6 +43,24 @@ const onePort: Rule = ({ number, port }, blame) => {
   if (isAbsent(number) === isAbsent(port)) blame("needs a number, such as { number: 443 }");
 };
 
+const certificateOfMode: Rule = ({ mode, clientCertificateRef }, blame) => {
+  const isMutual = mode === "ClientAndServer";
+  if (isMutual && isAbsent(clientCertificateRef))
+    blame("needs a clientCertificateRef for ClientAndServer");
+  if (!isMutual && !isAbsent(clientCertificateRef))
+    blame("needs mode: ClientAndServer", "clientCertificateRef");
+};
+
+const TLS = object(
+  {
+    mode: choice("None", "ServerOnly", "ClientAndServer"),
+    clientCertificateRef: OBJECT_REF,
+    validation: VALIDATION,
+  },
+  ["mode"],
+  certificateOfMode,
+);
+
 const TLS_BY_PROTOCOL: Rule = ({ protocol, tls }, blame) => {
   const { mode = "None" } = (tls ?? {}) as { readonly mode?: string };
   const isPlain = mode === "None";
@@ -58,7 +77,7 @@ export const EXTERNAL_HOST = object(
     port: object({ number: PORT, port: PORT, name: PORT_NAME }, [], onePort),
     externalHostname: object({ hostname: PRECISE_HOSTNAME }, ["hostname"], isOutside),
     protocol: choice(...PROTOCOLS),
-    tls: object({ mode: choice("None", "ServerOnly"), validation: VALIDATION }, ["mode"]),
+    tls: TLS,
   },
   ["type", "port", "externalHostname"],
   TLS_BY_PROTOCOL,

@@ -1,7 +1,7 @@
-/** The TLS settings of a whole Gateway: which client certificates its listeners require. */
+/** The TLS settings of a whole Gateway: which client certificates its listeners require, and which one it presents. */
 import { isRecord } from "../../core/trust/fields.ts";
 import { OBJECT_REF, PORT } from "./references.ts";
-import { anything, choice, isAbsent, list, object, type Rule } from "./schema.ts";
+import { choice, isAbsent, list, object, type Rule } from "./schema.ts";
 
 const VALIDATION = object(
   {
@@ -34,6 +34,8 @@ const hasValidation: Rule = ({ default: general, perPort }, blame) => {
   if (!Array.isArray(perPort) || perPort.length === 0) blame(`has no validation, ${NO_CHECK}`);
 };
 
+export const GATEWAY_BACKEND = object({ clientCertificateRef: OBJECT_REF });
+
 export const GATEWAY_TLS = object(
   {
     frontend: object(
@@ -41,7 +43,7 @@ export const GATEWAY_TLS = object(
       [],
       hasValidation,
     ),
-    backend: anything,
+    backend: GATEWAY_BACKEND,
   },
   [],
   ({ frontend, backend }, blame) => {

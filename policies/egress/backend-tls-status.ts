@@ -2,6 +2,7 @@
 import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
+import type { InstanceView } from "../../core/view.ts";
 import { BACKEND_TLS_KIND } from "../documents/backend-tls.ts";
 import { type Condition, dated } from "../documents/condition.ts";
 import { isEnforceable } from "../documents/kinds.ts";
@@ -19,6 +20,7 @@ import {
   tlsTargetsOf,
   unreadablePart,
 } from "./backend-tls.ts";
+import { gatewaySecretOf, notReadable, readerIdsOf } from "./client-secret.ts";
 
 /** Gateway API's limit. */
 const ANCESTORS_MAX = 16;
@@ -39,6 +41,7 @@ export function backendTlsStatus(
   documents: readonly PolicyDocument[],
   index: PolicyIndex,
   isKnown: (service: ServiceKey) => boolean,
+  instancesOf: (service: ServiceKey) => readonly InstanceView[] = () => [],
 ): Readonly<Record<string, unknown>> {
   const unreadable = unreadablePart(policy);
   const authorities = unreadable === undefined ? authorityProblems(policy, index) : [];
@@ -61,18 +64,34 @@ export function backendTlsStatus(
     const ancestorRef = { group: "", kind: "Service", name: target.name, ...section };
     services.push({ ancestorRef, controllerName: "grapevine.dev/mesh", conditions });
     for (const gateway of routesTo(documents, service).flatMap((to) => gatewaysOf(to, index))) {
+      const keyless = keyProblemOf(gateway, instancesOf(service), index);
+      const own = keyless && dated(conditionOf("ClientCertificateReadable", keyless), policy);
       // A Gateway has one entry, in which a problem must not be hidden by another target.
-      if (gateways.has(gateway) && problem === undefined) continue;
+      if (gateways.has(gateway) && (problem ?? keyless) === undefined) continue;
       const { group, kind, namespace, name } = gateway;
       const controllerName = controllerOf(gateway, index);
       gateways.set(gateway, {
         ancestorRef: { group, kind, namespace, name },
         controllerName,
-        conditions,
+        conditions: own === undefined ? conditions : [...conditions, own],
       });
     }
   }
   return { ancestors: [...services, ...gateways.values()].slice(0, ANCESTORS_MAX) };
+}
+
+/** The agents of the instances present the Gateway's certificate, so they need its key. */
+function keyProblemOf(
+  gateway: PolicyDocument,
+  instances: readonly InstanceView[],
+  index: PolicyIndex,
+): TlsProblem | undefined {
+  const secret = gatewaySecretOf(gateway, index);
+  if (secret === undefined || "reason" in secret) return undefined;
+  const readers = readerIdsOf(secret);
+  const keyless = instances.filter(({ agent }) => !readers.includes(agent));
+  const names = [...new Set(keyless.map(({ agentName }) => agentName))].sort();
+  return names.length === 0 ? undefined : notReadable(secret, names.join(", "));
 }
 
 function conflictOf(

@@ -20,6 +20,7 @@ import { authorityIn, configMapOf, isConfigMapRef } from "../documents/certifica
 import { fieldsAt, valueAt } from "../documents/fields.ts";
 import { compareAge, PolicyIndex } from "../documents/policy-index.ts";
 import { problemsIn } from "../documents/schema.ts";
+import { type ClientSecret, gatewaySecretOf, withClientSecret } from "./client-secret.ts";
 
 export interface TlsTarget {
   readonly name: string;
@@ -50,10 +51,18 @@ interface ServiceTls {
 
 export class BackendTls implements InstanceTls {
   readonly #services = new Map<ServiceKey, ServiceTls>();
+  /** By the "NAMESPACE/NAME" of their Gateways. */
+  readonly #secrets = new Map<string, ClientSecret>();
+  /** The same object for each request, because what follows from it is cached. */
+  readonly #presenting = new Map<ExternalTls, Map<PolicyDocument, ExternalTls>>();
 
   constructor(documents: readonly PolicyDocument[]) {
     const policies = documents.filter(({ kind }) => kind === BACKEND_TLS_KIND).sort(compareAge);
     const index = new PolicyIndex(policies.length === 0 ? [] : documents);
+    for (const gateway of index.all("Gateway")) {
+      const secret = gatewaySecretOf(gateway, index);
+      if (secret !== undefined) this.#secrets.set(`${gateway.namespace}/${gateway.name}`, secret);
+    }
     for (const policy of policies) {
       const outcome = outcomeOf(policy, index);
       for (const target of tlsTargetsOf(policy)) {
@@ -79,8 +88,30 @@ export class BackendTls implements InstanceTls {
     port: number,
     listening: number | undefined,
     through: ServiceKey | undefined,
+    gateway = "",
   ): Outcome | undefined {
     if (this.#services.size === 0) return undefined;
+    const tls = this.#find(instance, port, listening, through);
+    const secret = this.#secrets.get(gateway);
+    if (secret === undefined || tls === undefined || tls instanceof GrapevineError) return tls;
+    if ("reason" in secret) {
+      return new GrapevineError(
+        "upstream_refused",
+        `the client certificate of Gateway ${gateway} is invalid: ${secret.message}`,
+      );
+    }
+    const known = this.#presenting.get(tls) ?? new Map();
+    const found = known.get(secret) ?? withClientSecret(tls, secret);
+    this.#presenting.set(tls, known.set(secret, found));
+    return found;
+  }
+
+  #find(
+    instance: LocalInstance,
+    port: number,
+    listening: number | undefined,
+    through: ServiceKey | undefined,
+  ): Outcome | undefined {
     const selecting = through === undefined ? undefined : this.#selecting(through, instance);
     const own = this.#services.get(instance.service);
     return (

@@ -1,4 +1,5 @@
 /** The servers outside the mesh that XBackends declare. */
+import { GrapevineError } from "../../core/errors.ts";
 import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ExternalHost, ExternalHosts, ExternalTls } from "../../core/router/external-hosts.ts";
@@ -8,6 +9,7 @@ import { authorityIn, configMapOf } from "../documents/certificate-authority.ts"
 import { EXTERNAL_HOST_KIND, type ExternalHostSpec } from "../documents/external-hosts.ts";
 import { problemsOf } from "../documents/kinds.ts";
 import { compareAge, PolicyIndex } from "../documents/policy-index.ts";
+import { clientSecretOf, withClientSecret } from "./client-secret.ts";
 
 /** Of the only instance that such a service has. */
 const INSTANCE = "outside";
@@ -74,15 +76,29 @@ function hostOf(document: PolicyDocument, index: PolicyIndex): ExternalHost {
     host,
     port,
     authority: isDefault ? host : `${host}:${port}`,
-    tls,
+    ...presenting(tls, document, index),
   };
 }
 
+function presenting(
+  tls: ExternalTls | undefined,
+  document: PolicyDocument,
+  index: PolicyIndex,
+): Pick<ExternalHost, "tls" | "refusal"> {
+  const ref = (document.object["spec"] as ExternalHostSpec).tls?.clientCertificateRef;
+  const secret = ref && clientSecretOf(ref, document, index);
+  if (tls === undefined || !secret) return { tls };
+  if (!("reason" in secret)) return { tls: withClientSecret(tls, secret) };
+  const message = `${EXTERNAL_HOST_KIND} ${document.namespace}/${document.name} is invalid: ${secret.message}`;
+  return { tls, refusal: new GrapevineError("upstream_refused", message) };
+}
+
 function tlsOf(
-  { namespace, name, generation }: PolicyDocument,
+  document: PolicyDocument,
   { tls, externalHostname, protocol = "HTTP" }: ExternalHostSpec,
   index: PolicyIndex,
 ): ExternalTls | undefined {
+  const { namespace, name } = document;
   // Whoever says how to verify the server does not mean to send it plain text.
   if (tls === undefined || (tls.mode === "None" && tls.validation === undefined)) return undefined;
   const { hostname: serverName = externalHostname.hostname, caCertificateRefs } =
@@ -90,8 +106,12 @@ function tlsOf(
   const maps = caCertificateRefs?.map((ref) => configMapOf(ref, namespace, index));
   const isHttp2 = ["HTTP2", "H2C", "GRPC"].includes(protocol);
   const subjectAltNames = alternativeNamesOf(tls.validation);
+  // An object that is deleted and applied again may repeat a generation.
+  const versions = [document, ...(maps ?? [])].map(
+    (each) => `${each?.createdAt}.${each?.generation}`,
+  );
   return {
-    id: [namespace, name, generation, ...(maps ?? []).map((map) => map?.generation)].join(" "),
+    id: [namespace, name, ...versions].join(" "),
     serverName,
     ...(subjectAltNames.length === 0 ? {} : { subjectAltNames }),
     authorities: maps?.flatMap((map) => authorityIn(map) ?? []),

@@ -4,6 +4,7 @@ import { authorityIn, configMapOf, isConfigMapRef } from "../documents/certifica
 import { type Condition, dated } from "../documents/condition.ts";
 import type { ExternalHostSpec } from "../documents/external-hosts.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
+import { clientSecretOf, notReadable, readerIdsOf, type SecretProblem } from "./client-secret.ts";
 
 export function externalHostStatus(
   document: PolicyDocument,
@@ -13,9 +14,16 @@ export function externalHostStatus(
   const { tls } = document.object["spec"] as ExternalHostSpec;
   const refs = tls?.validation?.caCertificateRefs ?? [];
   const missing = refs.find((ref) => authorityIn(configMapOf(ref, namespace, index)) === undefined);
+  const problem = secretProblemOf(document, index);
   const condition: Condition =
     missing === undefined
-      ? { type: "Accepted", status: "True", reason: "Accepted", message: "" }
+      ? {
+          type: "Accepted",
+          status: problem === undefined ? "True" : "False",
+          reason: "Accepted",
+          message: "",
+          ...problem,
+        }
       : {
           type: "Accepted",
           status: "False",
@@ -33,4 +41,13 @@ export function externalHostStatus(
       },
     ],
   };
+}
+
+/** Only some agents may be meant to reach the server, so it is enough that one can read the Secret. */
+function secretProblemOf(document: PolicyDocument, index: PolicyIndex): SecretProblem | undefined {
+  const ref = (document.object["spec"] as ExternalHostSpec).tls?.clientCertificateRef;
+  const secret = ref && clientSecretOf(ref, document, index);
+  if (!secret) return undefined;
+  if ("reason" in secret) return secret;
+  return readerIdsOf(secret).length === 0 ? notReadable(secret, "agents") : undefined;
 }

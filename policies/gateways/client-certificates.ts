@@ -68,7 +68,8 @@ export function clientDemandOf(
 
 /** Whether a mistake at this path of `tls` may keep a validation from applying to the port. */
 function mayHideCheck(path: Path, tls: unknown, port: number, hasOwn: boolean): boolean {
-  const [, section, at] = path;
+  const [side, section, at] = path;
+  if (side === "backend") return false;
   const inside = section === "default" ? path[2] : path[3] === "tls" && path[4];
   // A mistake in a validation loses an authority or the optional mode, which admits less.
   if (inside === "validation") return false;

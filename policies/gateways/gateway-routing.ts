@@ -13,6 +13,7 @@ import type {
 } from "../../core/router/routing.ts";
 import type { Random } from "../../core/seams.ts";
 import { PolicyIndex } from "../documents/policy-index.ts";
+import { gatewaySecretOf } from "../egress/client-secret.ts";
 import { backendOf, type ResolveBackend } from "../routes/backends.ts";
 import { isRoute, Route } from "../routes/route.ts";
 import { answerNothing, previewNothing, type RuleTable, routeTable } from "../routes/table.ts";
@@ -200,12 +201,30 @@ function hostTables(
       }
     }
   }
+  const { gateway } = listener;
+  const hasCertificate = gatewaySecretOf(gateway, index) !== undefined;
   return [...byHost]
     .map(([host, attached]) => {
       const table = routeTable([...attached], random, (route) => granted(route, index));
-      return { host, table };
+      return { host, table: hasCertificate ? namingGateway(table, gateway) : table };
     })
     .sort((one, other) => compareHosts(one.host, other.host));
+}
+
+/** Several Gateways may share a port, so only a decision can say whose client certificate applies. */
+function namingGateway(table: RuleTable, { namespace, name }: PolicyDocument): RuleTable {
+  const gateway = `${namespace}/${name}`;
+  const named = (decision: RouteDecision): RouteDecision =>
+    decision.kind === "forward" ? { ...decision, gateway } : decision;
+  return {
+    kind: table.kind,
+    decide: (request) => named(table.decide(request)),
+    decideMatched: (request) => {
+      const decision = table.decideMatched(request);
+      return decision && named(decision);
+    },
+    preview: (request) => table.preview(request),
+  };
 }
 
 /** External traffic only reaches another namespace if that namespace permits it. */

@@ -3,6 +3,7 @@ import type { PolicyDocument } from "../../core/policy.ts";
 import { type Condition, dated } from "../documents/condition.ts";
 import { GATEWAY_GROUP } from "../documents/kinds.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
+import { gatewaySecretOf } from "../egress/client-secret.ts";
 import { isRoute, Route } from "../routes/route.ts";
 import { validateRoute } from "../routes/route-problem.ts";
 import { attach, parentOf } from "./attachment.ts";
@@ -75,12 +76,16 @@ export function gatewayStatus(
   const unserved = validateHosts(document, hosts);
   const acceptance = verdict("Accepted", problem ?? (isAnyOpen ? undefined : LISTENERS_NOT_VALID));
   const areAllOpen = listeners.every(isListening);
+  const secret = gatewaySecretOf(document, index);
   const isBound = addresses.length > 0 && isAnyOpen;
   return {
     addresses: isBound ? boundAddresses(addressesOf(document).length, wanted, addresses) : [],
     conditions: [
       areAllOpen || problem !== undefined ? acceptance : { ...acceptance, ...LISTENERS_NOT_VALID },
       verdict("Programmed", isAnyOpen ? unserved : { ...LISTENERS_NOT_VALID, reason: "Invalid" }),
+      ...(secret === undefined
+        ? []
+        : [verdict("ResolvedRefs", "reason" in secret ? secret : undefined)]),
       ...(hasOptionalChecks(document) ? [SERVES_ANYBODY] : []),
     ].map((condition) => dated(condition, document)),
     listeners: listeners.map((each) => listenerStatus(each, all, documents, index, unserved)),

@@ -20,7 +20,6 @@ export function reviewGateway(gateway: Field): readonly Finding[] {
       "; name this Gateway in the parentRefs of routes",
       "None",
     ),
-    ...noEffect(gateway, "spec.tls.backend", ": agents encrypt traffic between hosts; remove it"),
     ...below(gateway, "spec.addresses.*")
       .filter(({ value }) => (valueAt(value, "value") ?? "") === "")
       .map(({ path }) => warning(path, unplaced)),

@@ -13,8 +13,12 @@ import { type AgentProcess, Fleet, get } from "./fleet.ts";
 
 const fleet = new Fleet();
 const KEYS = { cert: EXAMPLE_CERT, key: EXAMPLE_KEY };
-const web = createSecureServer({ ...KEYS, allowHTTP1: true }, ({ httpVersion, socket }, response) =>
-  response.end(`${httpVersion} ${(socket as TLSSocket).servername}`),
+const web = createSecureServer(
+  { ...KEYS, allowHTTP1: true },
+  ({ httpVersion, socket, scheme }, response) =>
+    response
+      .writeHead(200, { scheme: scheme ?? "" })
+      .end(`${httpVersion} ${(socket as TLSSocket).servername}`),
 );
 const db = createServer(KEYS, (socket) => socket.on("error", () => {}).end("decrypted"));
 let agent: AgentProcess;
@@ -72,6 +76,10 @@ it("gets requests in the protocol of its registration, also through a selector",
   expect(await ask("web")).toBe("1.1 a.example.org");
   expect(await ask("h2")).toBe("2.0 a.example.org");
   expect(await ask("front")).toBe("1.1 a.example.org");
+});
+
+it("is told over HTTP/2 that the scheme is https", async () => {
+  expect((await get(agent, "http://h2.shop.mesh/")).headers["scheme"]).toBe("https");
 });
 
 it("gets TCP connections encrypted", async () => {

@@ -61,6 +61,10 @@ describe("the stored format", () => {
     ["group: core", [limit({ targetRefs: [{ group: "core", name: "orders" }] })]],
     ["of a new kind", [stored("BackendTLSPolicy", "p", {})]],
     ["names its port", [stored("XBackend", "x", { port: { name: "https" } })]],
+    [
+      "has a client certificate",
+      [stored("XBackend", "x", { tls: { clientCertificateRef: { name: "a" } } })],
+    ],
     ["in lower case", [access({ deny: [{ methods: ["delete"] }] })]],
     ['ends in "/"', [access({ deny: [{ paths: ["/admin/"] }] })]],
   ])("is 2, and says: %s", (reason, documents) => {

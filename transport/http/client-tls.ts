@@ -11,7 +11,8 @@ import {
 import type { ExternalTls } from "../../core/router/external-hosts.ts";
 
 /** Parsing the authorities costs more than a handshake. */
-const contexts = new WeakMap<readonly string[], SecureContext>();
+const contexts = new WeakMap<readonly string[], WeakMap<object, SecureContext>>();
+const ANONYMOUS = {};
 let systemAuthorities: readonly string[] | undefined;
 
 export function connectSecurely(options: net.NetConnectOpts, tls: ExternalTls): net.Socket {
@@ -35,8 +36,10 @@ export function connectSecurely(options: net.NetConnectOpts, tls: ExternalTls): 
 
 function contextOf(tls: ExternalTls): SecureContext {
   const authorities = tls.authorities ?? trustedHere();
-  const context = contexts.get(authorities) ?? createSecureContext({ ca: [...authorities] });
-  contexts.set(authorities, context);
+  const identity = tls.identity ?? ANONYMOUS;
+  const known = contexts.get(authorities) ?? new WeakMap();
+  const context = known.get(identity) ?? createSecureContext({ ca: [...authorities], ...identity });
+  contexts.set(authorities, known.set(identity, context));
   return context;
 }
 

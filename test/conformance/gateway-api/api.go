@@ -55,13 +55,19 @@ func NewAPI(mesh *Mesh, pods *Pods) (*API, *httptest.Server) {
 		mesh: mesh, pods: pods,
 		objects: map[objectKey]map[string]any{}, addresses: map[objectKey]string{},
 	}
-	pods.secret = func(namespace, name string) (*corev1.Secret, error) {
-		var secret corev1.Secret
-		object, ok := api.objects[objectKey{"secrets", namespace, name}]
+	pods.read = func(key objectKey, entry string) ([]byte, error) {
+		object, ok := api.objects[key]
 		if !ok {
-			return nil, fmt.Errorf("Secret %s/%s does not exist yet", namespace, name)
+			return nil, fmt.Errorf("%v does not exist yet", key)
 		}
-		return &secret, convert(object, &secret)
+		if object["kind"] == "ConfigMap" {
+			var configMap corev1.ConfigMap
+			err := convert(object, &configMap)
+			return []byte(configMap.Data[entry]), err
+		}
+		var secret corev1.Secret
+		err := convert(object, &secret)
+		return secret.Data[entry], err
 	}
 	return api, httptest.NewServer(api)
 }

@@ -40,9 +40,8 @@ const gatewayClass = "grapevine"
 
 // unsupported says why a feature is left out, for the report.
 var unsupported = map[features.FeatureName]string{
-	features.SupportUDPRoute:                        "links carry no datagrams",
-	features.SupportGatewayBackendClientCertificate: "the instance's agent connects to it, and cannot read the Gateway's key",
-	features.SupportGatewayInfrastructure:           "nothing is created for a Gateway that could have labels",
+	features.SupportUDPRoute:              "links carry no datagrams",
+	features.SupportGatewayInfrastructure: "nothing is created for a Gateway that could have labels",
 }
 
 func TestConformance(t *testing.T) {

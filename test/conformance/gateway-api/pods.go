@@ -64,8 +64,8 @@ type Pods struct {
 	mesh   *Mesh
 	folder string
 	echo   string
-	// secret reads a Secret, for the certificates of workloads.
-	secret     func(namespace, name string) (*corev1.Secret, error)
+	// read gives an entry of a Secret or ConfigMap, for the certificates of workloads.
+	read       func(object objectKey, entry string) ([]byte, error)
 	lock       sync.Mutex
 	all        []*Pod
 	registered map[registration]bool
@@ -276,22 +276,27 @@ func (p *Pods) run(pod *Pod, env []string, roles ...role) error {
 	return fmt.Errorf("pod %s does not listen: %s", pod.Name, pod.log.since(time.Time{}))
 }
 
-// mount writes a file of a Secret to where the process finds it.
+// mount writes a file of a Secret or ConfigMap to where the process finds it.
 func (p *Pods) mount(pod *Pod, spec corev1.PodSpec, path string) (string, error) {
 	for _, volume := range spec.Volumes {
-		if volume.Secret == nil {
-			continue
+		var resource, name string
+		var items []corev1.KeyToPath
+		switch {
+		case volume.Secret != nil:
+			resource, name, items = "secrets", volume.Secret.SecretName, volume.Secret.Items
+		case volume.ConfigMap != nil:
+			resource, name, items = "configmaps", volume.ConfigMap.Name, volume.ConfigMap.Items
 		}
-		for _, item := range volume.Secret.Items {
+		for _, item := range items {
 			if filepath.Base(path) != item.Path {
 				continue
 			}
-			secret, err := p.secret(pod.Namespace, volume.Secret.SecretName)
+			content, err := p.read(objectKey{resource, pod.Namespace, name}, item.Key)
 			if err != nil {
 				return "", err
 			}
 			file := filepath.Join(p.folder, fmt.Sprintf("%s-%s-%s", pod.Namespace, pod.Name, item.Path))
-			return file, os.WriteFile(file, secret.Data[item.Key], 0o600)
+			return file, os.WriteFile(file, content, 0o600)
 		}
 	}
 	return "", fmt.Errorf("pod %s: nothing is mounted at %s", pod.Name, path)
@@ -403,7 +408,8 @@ func addInstances(wanted map[registration][]string, key string, service *corev1.
 		}
 		protocol := pod.protocols[target]
 		// These Services are for requests, which a BackendTLSPolicy encrypts; the others pass TLS through.
-		if protocol == "tcp" && (strings.HasPrefix(service.Name, "backendtlspolicy") || port.Name == "btls") {
+		isEncrypted := strings.HasPrefix(service.Name, "backendtlspolicy") || strings.HasSuffix(service.Name, "client-cert-validation")
+		if protocol == "tcp" && (isEncrypted || port.Name == "btls") {
 			protocol = "http"
 		}
 		instance := registration{pod.agent, key, pod.Name + "-" + protocol}

@@ -50,3 +50,16 @@ describe("the caller of a request", () => {
     expect(shortCaller("")).toBe("");
   });
 });
+
+it("an agent speaks only for the Gateways that its certificate permits", () => {
+  const bytes = certificate({ gateways: ["infra/edge"] });
+  const callers = new Callers(
+    (peer) => (peer === PEER ? bytes : undefined),
+    () => {},
+  );
+  expect(callers.servesGateway(PEER, "infra/edge")).toBe(true);
+  for (const other of ["infra/other", "shop/edge", "infra", "*/*"]) {
+    expect(callers.servesGateway(PEER, other)).toBe(false);
+  }
+  expect(callers.servesGateway(id("Q"), "infra/edge")).toBe(false);
+});

@@ -83,7 +83,8 @@ describe("a declared host", () => {
     [{ externalHostname: { hostname: "orders.shop.mesh" } }, /belongs to the mesh/],
     [{ protocol: "HTTP2" }, /protocol: needs tls/],
     [{ protocol: "H2C", tls }, /with it, use HTTP2/],
-    [{ tls: { mode: "ClientAndServer" } }, /mode: must be None or ServerOnly/],
+    [{ tls: { mode: "ClientAndServer" } }, /tls: needs a clientCertificateRef/],
+    [{ tls: { ...tls, clientCertificateRef: { name: "a" } } }, /needs mode: ClientAndServer/],
   ])("with %j is refused", (spec, message) => {
     const faults = problemsOf(external("shop", spec).object);
     expect(faults.map((each) => `${each.path.join(".")}: ${each.message}`).join()).toMatch(message);

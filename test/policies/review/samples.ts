@@ -190,12 +190,16 @@ const LISTENERS = [
 ];
 const OPTIONAL = { validation: { ...CLIENTS, mode: "AllowInsecureFallback" } };
 
+const CLIENT_SECRET = { group: "", kind: "Secret", namespace: "shop", name: "cert" };
+
 const GATEWAYS = [
   ...LISTENERS.map((listener) => gateway({ listeners: [listener] })),
   ...SELECTED.map((namespaces) => gateway({ allowedListeners: { namespaces } })),
   gateway({ addresses: [{ type: "IPAddress", value: "127.0.0.1" }], defaultScope: "All" }),
   gateway({ infrastructure: { labels: { a: "b" } } }),
-  gateway({ tls: { frontend: { default: OPTIONAL }, backend: { clientCertificateRef: {} } } }),
+  gateway({
+    tls: { frontend: { default: OPTIONAL }, backend: { clientCertificateRef: CLIENT_SECRET } },
+  }),
   gateway({ tls: { frontend: { perPort: [{ port: 443, tls: OPTIONAL }] } } }),
 ];
 
@@ -257,6 +261,7 @@ export const SAMPLES: readonly PolicyObject[] = [
   }),
   externalHost({ port: { port: 8443, name: "grpc" }, protocol: "GRPC" }),
   externalHost({ tls: { mode: "ServerOnly" } }),
+  externalHost({ tls: { mode: "ClientAndServer", clientCertificateRef: CLIENT_SECRET } }),
   externalHost({
     tls: {
       mode: "ServerOnly",
