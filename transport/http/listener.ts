@@ -50,7 +50,7 @@ export type ListenerEvent =
   | { readonly kind: "listener_failed"; readonly listener: string; readonly message: string };
 
 export interface ListenerLimits extends ConnectionLimits {
-  /** Open connections; further ones get a 503 (HTTP) or a reset (TCP). */
+  /** Open connections besides idle streams; further ones get a 503 (HTTP) or a reset (TCP). */
   readonly connectionsMax: number;
 }
 
@@ -387,7 +387,8 @@ class ListenerServer implements ReplaceableListener {
       this.#turnAway(asSocket(socket), "loop", new GrapevineError("loop_detected", message));
       return;
     }
-    if (this.#open.size + this.#held.size >= this.#limits.connectionsMax) {
+    const active = this.#open.size + this.#held.size - this.#options.requests.idleAt(name);
+    if (active >= this.#limits.connectionsMax) {
       const message = `${name} has ${this.#limits.connectionsMax} connections, its limit`;
       this.#turnAway(asSocket(socket), "over_capacity", new GrapevineError("overloaded", message));
       return;

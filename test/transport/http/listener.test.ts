@@ -421,6 +421,19 @@ describe("limits on time and number", () => {
     first.socket.destroy();
   });
 
+  it("leave idle streams out of the connection limit", async () => {
+    await rig.serve("web", (request, response) => {
+      if (request.url === "/events") response.write("news");
+      else response.end("done");
+    });
+    const { port } = await rig.listen({ limits: { connectionsMax: 1 } });
+    const events = new RawClient(port).send(GET("/events"));
+    await events.untilText("news");
+    const ask = () => new RawClient(port).send(GET("/", "Connection: close\r\n")).untilEnd();
+    await expect.poll(ask, { timeout: 10_000 }).toMatch(/^HTTP\/1.1 200/);
+    events.socket.destroy();
+  });
+
   it("drains: closes idle connections, and finishes a response in flight with Connection: close", async () => {
     let finish: (() => void) | undefined;
     await rig.serve("web", (_request, response) => {
