@@ -77,6 +77,10 @@ export class Http1Pool<Target> implements ConnectionPool {
     this.#options = options;
   }
 
+  get clock(): object {
+    return this.#options.clock;
+  }
+
   now(): number {
     return this.#options.clock.now();
   }

@@ -23,6 +23,7 @@ import { ReadAhead } from "./read-ahead.ts";
 /** The pool that the connection belongs to. */
 export interface ConnectionPool {
   readonly name: string;
+  readonly clock: object;
   /** The response is complete, and the connection can take another request. */
   released(connection: Http1Upstream): void;
   closed(connection: Http1Upstream): void;
@@ -230,7 +231,8 @@ export class Http1Upstream implements ConnHandler, Server {
     const isUnsized = kind === BODY_UNTIL_CLOSE || (isChunked && kind !== BODY_NONE);
     const isUnread = !served.isWhole && !this.#isKeptAlive;
     // More input could make the server's kernel reset the connection, and discard the response (RFC 9112 §9.5).
-    if (isUnread && status >= CLIENT_ERROR) served.rejection = new ReadAhead(stream);
+    if (isUnread && status >= CLIENT_ERROR)
+      served.rejection = new ReadAhead(stream, this.#pool.clock);
     const word = REPLY | flags | (isUnsized ? FLAG_UNSIZED : 0) | (isUnread ? FLAG_UNREAD : 0);
     stream.sendHead(word, headEnd, this.#body);
     if (this.#body.isDone) this.#complete(served, rest < end);

@@ -7,17 +7,20 @@ import type { BodyReader } from "../http/body.ts";
 import { REFUSED } from "../http/head.ts";
 import { ChunkWriter } from "../stream/chunk-writer.ts";
 import { BODY_FRAME_BYTES, type Stream } from "../stream/stream.ts";
+import { type ByteBudget, budgetPerNode } from "./byte-budget.ts";
 
 /** For all responses of a thread. Beyond it, they wait for credit like any other. */
 const READ_AHEAD_BYTES_MAX = 8 * 1024 * 1024;
 
-let aheadBytes = 0;
+const budgetOf = budgetPerNode();
 
 export class ReadAhead {
   readonly #writer: ChunkWriter;
+  readonly #budget: ByteBudget;
   #countedBytes = 0;
 
-  constructor(stream: Stream) {
+  constructor(stream: Stream, clock: object) {
+    this.#budget = budgetOf(clock);
     this.#writer = new ChunkWriter(stream);
   }
 
@@ -28,7 +31,7 @@ export class ReadAhead {
 
   /** The connection must wait until `flush` has made room. */
   get isFull(): boolean {
-    return !this.isEmpty && aheadBytes >= READ_AHEAD_BYTES_MAX;
+    return !this.isEmpty && this.#budget.usedBytes >= READ_AHEAD_BYTES_MAX;
   }
 
   /** Like `Stream.sendBody`, but takes all it can. Returns the offset up to which it has read, or REFUSED. */
@@ -57,7 +60,7 @@ export class ReadAhead {
   }
 
   #count(bytes: number): void {
-    aheadBytes += bytes - this.#countedBytes;
+    this.#budget.usedBytes += bytes - this.#countedBytes;
     this.#countedBytes = bytes;
   }
 }
