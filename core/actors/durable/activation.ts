@@ -36,6 +36,8 @@ export class DurableActivation extends Activation implements DurableContextOwner
   #held: { readonly call: ActorCall; readonly outcome: Outcome }[] = [];
   #turnsInBatch = 0;
   #needsConfirmation = false;
+  /** A wake-up has come here because no host has a later version. */
+  #isLatest = false;
   /** Of the running turn. */
   #callId: string | undefined;
   #fingerprint: Uint8Array | undefined;
@@ -68,8 +70,11 @@ export class DurableActivation extends Activation implements DurableContextOwner
       return;
     }
     this.owner.forgetDeadline(call);
-    if (refusal !== undefined) call.fail(refusal);
-    else {
+    if (refusal !== undefined) {
+      call.fail(refusal);
+      if (!this.isStarted && this.isIdle) this.stop();
+    } else {
+      this.#isLatest ||= call.isForLatest;
       this.#wake();
       call.succeed(undefined);
     }
@@ -179,8 +184,8 @@ export class DurableActivation extends Activation implements DurableContextOwner
     this.#turnsInBatch += 1;
     const mayShare =
       this.#durability.batch &&
-      transaction?.hasChanges === true &&
-      !transaction.isLarge &&
+      transaction?.isLarge === false &&
+      (transaction.hasChanges || this.#needsConfirmation) &&
       this.#turnsInBatch < BATCH_TURNS_MAX;
     if (mayShare && this.state === "active" && this.takeTurn(this.owner.now())) return;
     this.#flush(turn, () => {
@@ -395,7 +400,8 @@ export class DurableActivation extends Activation implements DurableContextOwner
       this.refuse(turn, new GrapevineError(error.short, error.message, { executed: "no" }));
       return;
     }
-    if (error.short !== "store_unavailable") this.owner.report(error);
+    if (error.short === "state_too_new" && !this.#isLatest) this.#runtime.wake(this.#actor, true);
+    else if (error.short !== "store_unavailable") this.owner.report(error);
     this.#skipRead();
   }
 
@@ -442,6 +448,9 @@ export class DurableActivation extends Activation implements DurableContextOwner
     reader.onReading();
     this.#read(turn, "inboxes", this.#actor, (inbox) => {
       for (const message of reader.onRead(inbox)) this.pushTimer(message);
+      // Wake-ups pass no policy, so one in vain must not hold a place among the activations.
+      const isNeeded = this.isStarted || this.waiting > 0 || reader.hasWork;
+      if (!isNeeded) this.stop();
       this.conclude();
     });
   }

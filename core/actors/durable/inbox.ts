@@ -26,6 +26,10 @@ export class InboxReader {
   readonly #waiting = new Set<MessageTurn>();
   #hasMore = false;
 
+  get hasWork(): boolean {
+    return this.#hasMore || this.#waiting.size > 0;
+  }
+
   /** The store may have messages that were not read yet. */
   onWake(): void {
     this.#hasMore = true;

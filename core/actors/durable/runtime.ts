@@ -101,7 +101,7 @@ export class DurableRuntime {
   }
 
   /** Tells the receiver that it has messages. If this is lost, a scan makes up for it. */
-  wake({ type, key }: ActorId): void {
+  wake({ type, key }: ActorId, isForLatest = false): void {
     const service = parseActorType(type);
     if (service === undefined) return;
     const now = this.#options.clock.now();
@@ -115,6 +115,7 @@ export class DurableRuntime {
     const args = [this.identity];
     const call = new PromiseCall(target, WAKE_METHOD, args, false, dueAt, ignore, onFailed);
     call.startedAt = now;
+    call.isForLatest = isForLatest;
     this.#options.call(call);
   }
 

@@ -13,7 +13,10 @@ function setUp() {
       version > 1 ? { version, migrate: (old: unknown) => old as { total: number } } : {};
     const Counter = defineActor(
       "counter",
-      (ctx) => ({ add: async () => [++ctx.state.total, name] }),
+      (ctx) => ({
+        add: async () => [++ctx.state.total, name],
+        addLater: async () => ctx.remind("add", { afterMs: 5_000 }),
+      }),
       { state: () => ({ total: 0 }), ...later },
     );
     const durable = { store, defer: <Value>() => Promise.withResolvers<Value>() };
@@ -65,4 +68,19 @@ it("passes a call to a host with a later version if the owner's is too old", asy
   }
   const fresh = await Promise.all(keys.map((key) => add("c", `new ${key}`)));
   expect(fresh).toContainEqual([1, "a"]);
+});
+
+it("does the same with a reminder", async () => {
+  const { cluster, storeOf, host, add } = setUp();
+  const store = storeOf("1");
+  const keys = [..."wxyz"];
+  host("b", store, 2);
+  cluster.agree();
+  for (const key of keys) cluster.node("c").call("counter", key, "addLater");
+  await cluster.clock.pass(1_000);
+  host("a", store);
+  cluster.agree();
+  await cluster.clock.pass(5_000);
+  for (const key of keys) expect(await add("c", key)).toEqual([2, "b"]);
+  expect(cluster.node("a").problems).toEqual([]);
 });

@@ -1,4 +1,5 @@
 import { describe, expect, it } from "vitest";
+import { WAKE_METHOD } from "../../../../core/actors/call.ts";
 import { defineActor } from "../../../../core/actors/definition.ts";
 import type { ReminderOptions } from "../../../../core/actors/durable/api.ts";
 import { World } from "./world.ts";
@@ -104,6 +105,23 @@ describe("a message", () => {
       "a message for log/b waits in the store: log has no state",
     );
   });
+});
+
+it("a wake-up in vain leaves no activation behind", async () => {
+  const { world, host } = setUp();
+  const plain = world.host(defineActor("log", () => ({})));
+  const wakes = [
+    host.call("log", "a", WAKE_METHOD, "memory"),
+    host.call("log", "b", WAKE_METHOD, "other"),
+    plain.call("log", "a", WAKE_METHOD),
+  ];
+  await world.clock.pass(20);
+  expect(await Promise.allSettled(wakes)).toMatchObject([
+    { status: "fulfilled" },
+    { reason: { short: "store_mismatch" } },
+    { reason: { short: "unknown_method" } },
+  ]);
+  expect([host.host.activations, plain.host.activations]).toEqual([0, 0]);
 });
 
 describe("a reminder", () => {
