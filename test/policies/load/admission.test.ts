@@ -29,6 +29,21 @@ describe("at 150% of capacity", () => {
     }
   });
 
+  it.each([1, 2, 4])("%i workers: within five points, once the onset weighs little", (workers) => {
+    for (const ms of [2, 10, 40, 230, 2_000]) {
+      const setup: QueueSetup = {
+        ...overload(ms, 0),
+        spread: "exponential",
+        workers: () => workers,
+        perMs: () => (1.5 * workers) / ms,
+        untilMs: Math.max(5_000, 2_000 * ms),
+      };
+      const fixed = [2, 3, 5].map((times) => runQueue({ ...setup, fixedLimit: times * workers }));
+      const best = Math.min(...fixed.map(({ failed }) => failed));
+      expect(runQueue(setup).failed).toBeLessThan(best + 5);
+    }
+  });
+
   it.each([10, 230, 2_000])("%i ms: the limit follows a capacity that grows", (ms) => {
     const grownAt = 200 * ms;
     const setup: QueueSetup = {
