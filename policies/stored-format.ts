@@ -8,6 +8,7 @@ import { isRecord } from "../core/trust/fields.ts";
 import { fieldsAt, valueAt } from "./documents/fields.ts";
 import { METHODS } from "./documents/filters.ts";
 import { isEnforceable } from "./documents/kinds.ts";
+import { type TargetRef, targetOf } from "./documents/targets.ts";
 import { RARE_METHODS } from "./review/access.ts";
 import { isRoute, Route } from "./routes/route.ts";
 import { isService } from "./services/declarations.ts";
@@ -27,6 +28,8 @@ const PROTECTIONS: readonly Protection[] = [
   ofKind(2, "RateLimit", 'names a target with "group: core"', "spec.targetRefs.*.group", /^core$/),
   ofKind(2, "AccessPolicy", "denies a method in lower case", "spec.deny.*.methods.*", isLowerCase),
   ofKind(2, "AccessPolicy", 'denies a path that ends in "/"', "spec.deny.*.paths.*", /.\/$/),
+  ofKind(2, "AccessPolicy", "names an Actor", "spec.targetRefs.*.kind", /^Actor$/),
+  ofKind(2, "RateLimit", "names an Actor", "spec.targetRefs.*.kind", /^Actor$/),
   ofKind(2, "BackendTLSPolicy"),
   ofKind(2, "XBackend", "has subjectAltNames", "spec.tls.validation.subjectAltNames.*.type"),
   ofKind(2, "XBackend", "names its port", "spec.port.name"),
@@ -113,7 +116,9 @@ class Coverage {
     for (const document of documents) {
       const { kind, namespace, object } = document;
       if (kind !== "AccessPolicy" && kind !== "RateLimit") continue;
-      const targets = textsAt(object, "spec.targetRefs.*.name").map((to) => `${namespace}/${to}`);
+      const targets = fieldsAt(object, "spec.targetRefs.*")
+        .filter(({ value }) => typeof valueAt(value, "name") === "string")
+        .map(({ value }) => targetOf(namespace, value as TargetRef));
       for (const target of targets.length === 0 ? [namespace] : targets) {
         this.#policies.set(target, [...(this.#policies.get(target) ?? []), document]);
       }

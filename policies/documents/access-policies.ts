@@ -1,6 +1,6 @@
 /** AccessPolicy: who may call the services of a namespace, and what. */
 import { boolean, isAbsent, list, object, type Rule, text } from "./schema.ts";
-import { TARGET_REFS } from "./targets.ts";
+import { TARGET_REFS_WITH_ACTORS } from "./targets.ts";
 
 const RULES_MAX = 64;
 /** Callers, methods or paths in one rule. */
@@ -38,7 +38,7 @@ export const ACCESS_RULE = object(
 );
 
 const FIELDS = {
-  targetRefs: TARGET_REFS,
+  targetRefs: TARGET_REFS_WITH_ACTORS,
   dryRun: boolean,
   deny: list(ACCESS_RULE, { max: RULES_MAX }),
   allow: list(ACCESS_RULE, { max: RULES_MAX }),

@@ -1,7 +1,7 @@
 /** RateLimit: limits the traffic to a service, in total or per caller. */
 import { DURATION, HEADER_NAME } from "./references.ts";
 import { boolean, choice, integer, isAbsent, object, type Schema } from "./schema.ts";
-import { TARGET_REFS } from "./targets.ts";
+import { TARGET_REFS_WITH_ACTORS } from "./targets.ts";
 
 const COUNT_MAX = 1_000_000_000;
 const QUANTITY = /^([0-9]{1,12})(k|M|G|Ki|Mi|Gi)?$/;
@@ -55,7 +55,7 @@ const PER = object(
 );
 
 export const RATE_LIMIT = object(
-  { targetRefs: TARGET_REFS, limit: LIMIT, per: PER, dryRun: boolean },
+  { targetRefs: TARGET_REFS_WITH_ACTORS, limit: LIMIT, per: PER, dryRun: boolean },
   ["targetRefs", "limit"],
   ({ limit, per }, blame) => {
     const { requests, bytes, concurrent } = limit as Readonly<Record<string, unknown>>;

@@ -1,13 +1,37 @@
 /** Reviews the policies that shape the traffic of a service, and the servers outside the mesh. */
+import { isActorService } from "../../core/actors/definition.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { isConfigMapRef } from "../documents/certificate-authority.ts";
 import { durationMs } from "../documents/duration.ts";
 import { below, type Field, valueAt } from "../documents/fields.ts";
+import { ACTOR_KIND } from "../documents/targets.ts";
 import { error, type Finding, warning } from "./finding.ts";
 import { reviewHeaderConditions } from "./headers.ts";
 import { noEffect } from "./no-effect.ts";
 
+function actorTargets(policy: Field): readonly Field[] {
+  return below(policy, "spec.targetRefs.*").filter(
+    ({ value }) =>
+      valueAt(value, "kind") === ACTOR_KIND || isActorService(String(valueAt(value, "name"))),
+  );
+}
+
+function noEffectOnActors(policy: Field): readonly Finding[] {
+  const message = "has no effect: only an AccessPolicy and a RateLimit apply to actors";
+  return actorTargets(policy).map(({ path }) => warning(path, message));
+}
+
 export function reviewRateLimit(policy: Field): readonly Finding[] {
+  if (actorTargets(policy).length === 0) return reviewLimit(policy);
+  const remedy = " on actors, whose calls have no headers; use per: { caller: Identity }";
+  return [
+    ...reviewLimit(policy),
+    ...noEffect(policy, "spec.limit.bytes", " on actors; limit their requests or concurrent calls"),
+    ...noEffect(policy, "spec.per.header", remedy),
+  ];
+}
+
+function reviewLimit(policy: Field): readonly Finding[] {
   const has = (name: string) => valueAt(policy.value, `spec.limit.${name}`) !== undefined;
   if (has("requests")) return [];
   if (!has("bytes")) {
@@ -21,6 +45,7 @@ export function reviewRateLimit(policy: Field): readonly Finding[] {
 
 export function reviewFault(fault: Field): readonly Finding[] {
   return [
+    ...noEffectOnActors(fault),
     ...[...below(fault, "spec.reset"), ...below(fault, "spec.blackhole")]
       .filter(({ value }) => value !== true)
       .map(({ path }) => error(path, "is a string and injects nothing; write true without quotes")),
@@ -31,6 +56,10 @@ export function reviewFault(fault: Field): readonly Finding[] {
 }
 
 export function reviewServicePolicy(policy: Field): readonly Finding[] {
+  return [...noEffectOnActors(policy), ...reviewAdmission(policy)];
+}
+
+function reviewAdmission(policy: Field): readonly Finding[] {
   return below(policy, "spec.admission").flatMap((admission) => {
     const { mode, maxConcurrent } = isRecord(admission.value) ? admission.value : {};
     const isUnlimited = (mode === "Off" || mode === "Observe") && maxConcurrent === undefined;

@@ -3,7 +3,7 @@ import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { type Condition, dated } from "../documents/condition.ts";
 import { groupedBy } from "../documents/policy-index.ts";
-import { targetsOf } from "../documents/targets.ts";
+import { ACTOR_KIND, targetOf, targetRefsOf, targetsOf } from "../documents/targets.ts";
 import { compareAge } from "./settings.ts";
 
 const CONTROLLER = "grapevine.dev/mesh";
@@ -28,13 +28,14 @@ export function attachedStatus(
   documents: readonly PolicyDocument[],
   isKnown: (service: ServiceKey) => boolean,
 ): Readonly<Record<string, unknown>> {
-  const ancestors = targetsOf(document).map((service) => {
+  const ancestors = targetRefsOf(document).map((ref) => {
+    const service = targetOf(document.namespace, ref);
     const first = oldestOf(rivalsAt(documents, rivalKey(document, service)));
     const older =
       first && first !== document && compareAge(first, document) < 0 ? first : undefined;
-    const name = service.slice(service.indexOf("/") + 1);
+    const kind = ref.kind === ACTOR_KIND ? ACTOR_KIND : "Service";
     return {
-      ancestorRef: { group: "", kind: "Service", name },
+      ancestorRef: { group: "", kind, name: ref.name },
       controllerName: CONTROLLER,
       conditions: [dated(judge(service, older, isKnown(service)), document)],
     };

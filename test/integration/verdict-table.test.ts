@@ -22,6 +22,8 @@ const FAILING_CALLS = 20;
 const TOLERANCE = 0.02;
 /** How long a client waits for a call that is meant to time out. */
 const PATIENCE_MS = 4_000;
+/** Chance picks the TCP connections that hang, so the others must have opened by then. */
+const TCP_PATIENCE_MS = 12_000;
 /** No other call may time out: an agent cannot know that a client did not read a response in time. */
 const UNLIMITED_MS = 100_000;
 /** How two in five requests ask to be treated; the other kinds of failure come from policies. */
@@ -67,10 +69,11 @@ afterAll(async () => {
   await fleet[Symbol.asyncDispose]();
 });
 
-function policiesOf({ protocol, failure, service: name }: Cell, canaryWeight = 2): object[] {
+function policiesOf({ protocol, failure, name }: Cell, canaryWeight = 2): object[] {
   const metadata = { name };
+  const targetRefs = [{ kind: protocol === "actor" ? "Actor" : "Service", name }];
   const own = (kind: string, spec: object) => [
-    { apiVersion: "grapevine.dev/v1", kind, metadata, spec: { targetRefs: [{ name }], ...spec } },
+    { apiVersion: "grapevine.dev/v1", kind, metadata, spec: { targetRefs, ...spec } },
   ];
   if (failure === "limit") return own("RateLimit", { limit: { requests: 30, interval: "1h" } });
   if (failure === "refusal") {
@@ -153,9 +156,9 @@ async function measure(cell: Cell): Promise<number> {
   const calls: Promise<boolean>[] = [];
   for (let sent = 0; sent < CALLS; sent += 1) {
     const treatment = sent % 5 < 3 ? "ok" : TREATMENTS[cell.failure];
-    // Among TCP connections, chance picks those that hang.
-    const mayHang = treatment === "hang" || cell.name === "tcp-timeout";
-    calls.push((clients.get(cell) as Call)(treatment, mayHang ? PATIENCE_MS : UNLIMITED_MS));
+    const patienceMs = treatment === "hang" ? PATIENCE_MS : UNLIMITED_MS;
+    const timeoutMs = cell.name === "tcp-timeout" ? TCP_PATIENCE_MS : patienceMs;
+    calls.push((clients.get(cell) as Call)(treatment, timeoutMs));
     await new Promise((resolve) => setTimeout(resolve, 60));
   }
   return (await Promise.all(calls)).filter((isOk) => !isOk).length / CALLS;

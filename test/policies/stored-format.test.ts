@@ -59,6 +59,8 @@ describe("the stored format", () => {
     ["through a selector", [selecting({ app: "orders" }), access(targets("v2"))]],
     ["through a selector", [selecting({ version: "v2" }), limit(targets("v2"))]],
     ["group: core", [limit({ targetRefs: [{ group: "core", name: "orders" }] })]],
+    ["names an Actor", [access({ targetRefs: [{ kind: "Actor", name: "cart" }] })]],
+    ["names an Actor", [limit({ targetRefs: [{ kind: "Actor", name: "cart" }] })]],
     ["of a new kind", [stored("BackendTLSPolicy", "p", {})]],
     ["names its port", [stored("XBackend", "x", { port: { name: "https" } })]],
     [

@@ -25,6 +25,24 @@ function judge(
 }
 
 describe("AccessPolicy objects", () => {
+  it.each([{ kind: "Actor", name: "cart" }, { name: "actor--cart" }])(
+    "cover the actor type in %j, and not the service of its name",
+    (target) => {
+      const policy = accessPolicy({ targetRefs: [target], allow: [{ methods: ["add"] }] });
+      expect(problemsOf(policy.object)).toEqual([]);
+      const call = (method: string, service: string) =>
+        judge([policy], "shop/web", method, service as typeof ORDERS);
+      expect(call("add", "shop/actor--cart")).toBe("ok");
+      expect(call("reset", "shop/actor--cart")).toBe("no rule admits it");
+      expect(call("GET /", "shop/cart")).toBe("open");
+    },
+  );
+
+  it.each(["actor--cart", "a.b", "x".repeat(57)])("refuse the Actor %s", (name) => {
+    const { object } = accessPolicy({ targetRefs: [{ kind: "Actor", name }] });
+    expect(problemsOf(object)).toMatchObject([{ path: ["spec", "targetRefs", 0, "name"] }]);
+  });
+
   it("admit what an allow matches, unless a deny matches it", () => {
     const policy = accessPolicy({
       targetRefs,

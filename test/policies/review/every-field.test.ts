@@ -40,8 +40,8 @@ const HARMLESS: Readonly<Record<string, readonly string[]>> = {
   XBackend: ["spec.type", "spec.tls.validation.wellKnownCACertificates"],
   BackendTLSPolicy: [...TARGET_KIND, "spec.validation.wellKnownCACertificates"],
   ServicePolicy: TARGET_KIND,
-  AccessPolicy: TARGET_KIND,
-  RateLimit: TARGET_KIND,
+  AccessPolicy: ["spec.targetRefs.*.group"],
+  RateLimit: ["spec.targetRefs.*.group"],
   Fault: TARGET_KIND,
 };
 

@@ -155,6 +155,18 @@ it.each([
   expect(reviewOf(object)[0]?.message).toContain(remedy);
 });
 
+it("warns about what does not apply to actors", () => {
+  const old = { targetRefs: [{ name: "actor--cart" }] };
+  const targetRefs = [{ kind: "Actor", name: "cart" }];
+  expect(found(drill({ ...old, delay: "1s" }))).toEqual(["warning spec.targetRefs.0"]);
+  expect(found(withSpec("ServicePolicy", old))).toEqual(["warning spec.targetRefs.0"]);
+  expect(problemsOf(drill({ targetRefs, delay: "1s" }))).toHaveLength(1);
+  expect(found(limit({ targetRefs, limit: { bytes: 9 } }))).toEqual(["warning spec.limit.bytes"]);
+  const per = (key: object) => found(limit({ targetRefs, limit: { requests: 9 }, per: key }));
+  expect(per({ header: "x-tenant" })).toEqual(["warning spec.per.header"]);
+  expect(per({ caller: "Identity" })).toEqual([]);
+});
+
 it("is quiet about the defaults that Helm and kubectl print", () => {
   const printed = {
     type: "ClusterIP",
