@@ -22,4 +22,5 @@ export type {
   ReminderOptions,
 } from "./core/actors/durable/api.ts";
 export { RemoteError } from "./core/actors/remote-error.ts";
+export type { Topic } from "./core/actors/streams.ts";
 export { GrapevineError } from "./core/errors.ts";

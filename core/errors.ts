@@ -58,6 +58,7 @@ export const REQUEST_ERRORS = {
   unknown_method: row(404, "no", false),
   actor_failed: row(500, "no", false),
   handler_error: row(500, "unknown", false),
+  actor_moved: row(410, "no", true),
   state_conflict: row(409, "unknown", true),
   state_invalid: row(500, "unknown", false),
   state_too_new: row(503, "no", true),

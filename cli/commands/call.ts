@@ -17,7 +17,7 @@ export const command: Command = {
   summary: "call a method of an actor",
   details:
     "Arguments and result are JSON. Arguments after -- are never read as flags, which allows " +
-    "negative numbers.",
+    "negative numbers. The items of a stream are printed one on each line.",
   positionals: [
     { name: "TYPE/KEY", required: true },
     { name: "METHOD", required: true },
@@ -62,6 +62,13 @@ export const command: Command = {
     try {
       if (bound[method] === undefined) throw usageError(`"${method}" cannot be a method name`);
       result = await bound[method](...args);
+      if (Symbol.asyncIterator in Object(result)) {
+        for await (const item of result as AsyncIterable<unknown>) {
+          call.terminal.out(`${JSON.stringify(item, plainValue) ?? "null"}\n`);
+          if (call.terminal.signal.aborted) break;
+        }
+        return 0;
+      }
     } catch (error) {
       if (!(error instanceof RemoteError)) throw error;
       const what = `${address} ${method} threw ${error.name}: ${error.message}`;

@@ -12,6 +12,7 @@ import { type RemoteError, remoteError } from "../remote-error.ts";
 import type { Batched } from "../store/batches.ts";
 import type { ActorId, Commit, Done, Entry, EntryRange, Input, Output } from "../store/contract.ts";
 import { nameOf } from "../store/contract.ts";
+import { StreamSource } from "../streams.ts";
 import { encodeResult, fingerprintOf, type Outcome, replay, settle } from "./answers.ts";
 import type { AnyDurableDefinition, Durability } from "./api.ts";
 import { type DurableContextOwner, extendContext } from "./context.ts";
@@ -63,6 +64,10 @@ export class DurableActivation extends Activation implements DurableContextOwner
   }
 
   override push(call: ActorCall): void {
+    if (call.isPull) {
+      super.push(call);
+      return;
+    }
     const isWake = call.method === WAKE_METHOD;
     const refusal = isWake ? this.#checkSender(call) : call.copyArguments();
     if (refusal === undefined && !isWake) {
@@ -78,6 +83,13 @@ export class DurableActivation extends Activation implements DurableContextOwner
       this.#wake();
       call.succeed(undefined);
     }
+  }
+
+  override publish(topic: string, item: Uint8Array): void {
+    if (this.#transaction === undefined) return;
+    this.#transaction.checkOpen("publish()");
+    this.#needsConfirmation = true;
+    this.#transaction.afterSave(() => super.publish(topic, item));
   }
 
   override abandon(why: GrapevineError): void {
@@ -290,7 +302,10 @@ export class DurableActivation extends Activation implements DurableContextOwner
   #keep(turn: Turn, value: unknown, isStaleRead: boolean, transaction: Transaction): Outcome {
     try {
       const method = "method" in turn ? turn.method : "";
-      const result = encodeResult(method === "" ? undefined : value, method);
+      const source = "method" in turn && value instanceof StreamSource ? value : undefined;
+      const result = encodeResult(method === "" || source ? undefined : value, method);
+      const refusal = source && this.streams.refusalOf(turn as ActorCall);
+      if (refusal !== undefined) return refusal;
       if (isStaleRead && transaction.isTouched()) {
         const what = `${method} of ${this.type} is listed in staleReads, so it must change nothing`;
         return new GrapevineError("state_invalid", what, { saved: "no" });
@@ -302,7 +317,11 @@ export class DurableActivation extends Activation implements DurableContextOwner
       }
       const effects = transaction.keep();
       this.#inbox?.onEffects(effects);
-      return result;
+      if (source === undefined) return result;
+      const { answer, subscribe } = this.streams.open(turn as ActorCall, source);
+      // Earlier turns of the batch publish first: their changes are in the state that this one saw.
+      transaction.afterSave(subscribe);
+      return { answer };
     } catch (thrown) {
       return thrown instanceof GrapevineError ? thrown : remoteError(thrown);
     }
@@ -328,6 +347,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
         return;
       }
       if (commit !== undefined) transaction?.onCommitted(commit);
+      transaction?.onSaved();
       this.#answer(undefined);
       if (commit !== undefined) this.#wakeReceivers(commit);
       if (this.running === turn) next();

@@ -8,8 +8,8 @@ import type { Receipt } from "../store/contract.ts";
 import { encodeValue } from "../values.ts";
 import { ANSWER_VALUE, encodeAnswer } from "../wire.ts";
 
-/** An encoded result, or why there is none. */
-export type Outcome = Uint8Array | GrapevineError | RemoteError;
+/** An encoded result, the whole answer that opens a stream, or why there is neither. */
+export type Outcome = Uint8Array | { readonly answer: Uint8Array } | GrapevineError | RemoteError;
 
 const FINGERPRINT_BYTES = 16;
 const NO_RESULT = new Uint8Array();
@@ -31,7 +31,7 @@ export function encodeResult(value: unknown, method: string): Uint8Array {
 
 export function settle(call: ActorCall, outcome: Outcome): void {
   if (outcome instanceof Error) call.fail(outcome);
-  else call.answer(encodeAnswer(ANSWER_VALUE, outcome));
+  else call.answer("answer" in outcome ? outcome.answer : encodeAnswer(ANSWER_VALUE, outcome));
 }
 
 /** It must be taken before the method runs, which may change buffers among its arguments. */

@@ -43,6 +43,8 @@ export class Transaction {
   #keptEffects = 0;
   #effectBytes = 0;
   #keptEffectBytes = 0;
+  #callbacks: (() => void)[] = [];
+  #keptCallbacks = 0;
 
   /** Throws a GrapevineError if the stored state cannot be read, or what `state` or `migrate` throws. */
   constructor(actor: ActorId, durability: Durability, stored: StoredActor) {
@@ -97,6 +99,21 @@ export class Transaction {
     this.#effectBytes += bytes;
   }
 
+  /** Runs the callback in `onSaved`, unless the running turn is rolled back. */
+  afterSave(callback: () => void): void {
+    this.#callbacks.push(callback);
+    if (!this.isOpen) this.#keptCallbacks = this.#callbacks.length;
+  }
+
+  /** The turns so far are committed or confirmed. */
+  onSaved(): void {
+    if (this.#keptCallbacks === 0) return;
+    const callbacks = this.#callbacks;
+    this.#callbacks = [];
+    this.#keptCallbacks = 0;
+    for (const callback of callbacks) callback();
+  }
+
   erase(): void {
     this.add({ kind: "erase" });
     this.#replaceState(this.#initialBytes());
@@ -119,6 +136,7 @@ export class Transaction {
     const added = this.#effects.slice(this.#keptEffects);
     this.#keptEffects = this.#effects.length;
     this.#keptEffectBytes = this.#effectBytes;
+    this.#keptCallbacks = this.#callbacks.length;
     this.isOpen = false;
     return added;
   }
@@ -126,6 +144,7 @@ export class Transaction {
   /** Ends a turn that has failed. */
   rollBack(): void {
     this.#effects.length = this.#keptEffects;
+    this.#callbacks.length = this.#keptCallbacks;
     this.#effectBytes = this.#keptEffectBytes;
     this.isOpen = false;
     if (this.isTouched()) this.#replaceState(this.#keptBytes);

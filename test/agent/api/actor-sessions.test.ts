@@ -274,11 +274,16 @@ describe("programs at /v1/actors", () => {
 });
 
 describe("what a program is told", () => {
-  const Sink = defineActor("sink", () => {
+  const Sink = defineActor("sink", (ctx) => {
     let count = 0;
     return {
       note: async () => ++count,
       count: async () => count,
+      letters: async () =>
+        ctx.stream(async function* () {
+          yield* "ab";
+          await new Promise(() => undefined);
+        }),
       hang: () => new Promise<void>(() => undefined),
       fail: async () => Promise.reject(new RangeError("too much")),
     };
@@ -329,6 +334,22 @@ describe("what a program is told", () => {
     await expect.poll(explanation, { timeout: 20_000 }).toMatch(/hang has been running for \d+ ms/);
     // Closing would wait for the turns that hang.
     await agent.sessions.close();
+  });
+
+  it("includes the items of a stream, and that its host has closed", async () => {
+    const host = await connect({ socket: agent.path, actors: [Sink] });
+    await using caller = await connect({ socket: agent.path });
+    const letters = (await caller.actor(Sink, "k")[withOptions](patiently).letters())[
+      Symbol.asyncIterator
+    ]();
+    expect([await letters.next(), await letters.next()]).toMatchObject([
+      { value: "a" },
+      { value: "b" },
+    ]);
+    const next = letters.next().catch((error: unknown) => error);
+    await expect.poll(() => caller.actor(Sink, "k").count()).toBe(0);
+    await host.close();
+    expect(await next).toMatchObject({ short: "actor_moved" });
   });
 
   it("includes values of all kinds, as they were sent", async () => {
