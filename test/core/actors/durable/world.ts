@@ -26,6 +26,16 @@ export class World {
   /** Chooses the host for wake-ups and for calls with idempotency keys. */
   route: () => HostFixture = () => this.hosts.at(-1) as HostFixture;
 
+  readonly caller: ActorCaller = {
+    now: () => this.clock.now(),
+    start: (call) => {
+      call.target.activation = undefined;
+      this.route().host.deliver(call);
+    },
+    after: (delayMs, callback) => this.after(delayMs, callback),
+    report: () => undefined,
+  };
+
   readonly #store: ActorStore = {
     identity: "memory",
     request: (name, input, done) => {
@@ -76,18 +86,17 @@ export class World {
     method: string,
     ...args: unknown[]
   ) {
-    const caller: ActorCaller = {
-      now: () => this.clock.now(),
-      start: (call) => {
-        call.target.activation = undefined;
-        this.route().host.deliver(call);
-      },
-      after: (delayMs, callback) => this.after(delayMs, callback),
-      report: () => undefined,
-    };
     const [target, dueAt] = [new CallTarget(actorService(type), key), this.clock.now() + 30_000];
     return new Promise<unknown>((resolve, reject) => {
-      callIdempotently(caller, { target, method, args, idempotencyKey, dueAt, resolve, reject });
+      callIdempotently(this.caller, {
+        target,
+        method,
+        args,
+        idempotencyKey,
+        dueAt,
+        resolve,
+        reject,
+      });
     });
   }
 
