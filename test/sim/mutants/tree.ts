@@ -17,6 +17,7 @@ const COPIED = [
   "observe",
   "policies",
   "sim",
+  "testing",
   "transport",
 ];
 const ALONE = ["index.ts", "package.json", "tsconfig.json"];
