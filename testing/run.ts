@@ -207,7 +207,7 @@ export class Run implements Environment, Stage, ClientWorld, MeshWorld {
         while (world.endTurn());
       }
     } catch (cause) {
-      const text = `a process would have ended with the uncaught ${describeThrown(cause)}`;
+      const text = `a node cannot go on after the uncaught ${describeThrown(cause)}`;
       this.#fail({ rule: "uncaught", text, cause });
     }
   }

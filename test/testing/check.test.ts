@@ -170,7 +170,7 @@ describe("a failure", () => {
       await mesh.actor(Bomb, "a").arm();
       await mesh.sleep(100);
     });
-    expect(message).toContain("a process would have ended with the uncaught SyntaxError");
+    expect(message).toContain("a node cannot go on after the uncaught SyntaxError");
   });
 });
 

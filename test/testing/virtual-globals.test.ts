@@ -19,7 +19,7 @@ const Probe = defineActor("probe", (ctx) => ({
     await promisify(setTimeout)(1_000);
     await sleep(9_000, 0, { signal: AbortSignal.timeout(1_000) }).catch(() => undefined);
     await new Promise((resolve) => setImmediate(resolve));
-    return [Date.now() - began, Math.floor(ctx.now()) - Number(new Date())];
+    return [Date.now() - began, Math.floor(ctx.now()) - Date.parse(new Date().toISOString())];
   },
   async tick() {
     const seen: string[] = [];
@@ -79,7 +79,7 @@ it("leaves other code its real globals, and restores them", async () => {
   const globals = () => [Date, Date.now, setTimeout, clearTimeout, Math.random, performance.now];
   const [before, realNow] = [globals(), Date.now];
   const running = check({ actors: [Probe], ...CALM }, (mesh) => mesh.advanceDate(1e12));
-  const [earlier, now, later] = [realNow(), Number(new Date()), realNow()];
+  const [earlier, now, later] = [realNow(), Date.parse(new Date().toISOString()), realNow()];
   expect([earlier, now, later].toSorted((one, other) => one - other)[1]).toBe(now);
   await new Promise((resolve) => setTimeout(resolve, 1));
   await running;
