@@ -11,7 +11,7 @@ export function findMethod(methods: object, name: string): Method | undefined {
   let holder: object | null = methods;
   while (holder !== null && holder !== Object.prototype) {
     if (Object.hasOwn(holder, name)) {
-      const found: unknown = Reflect.get(holder, name, methods);
+      const found = (methods as Readonly<Record<string, unknown>>)[name];
       const isConstructor = name === "constructor" && holder !== methods;
       const isCallable = typeof found === "function" && !isConstructor && name !== WAKE_METHOD;
       return isCallable ? (found as Method) : undefined;
