@@ -1,21 +1,8 @@
 /** Says in words what went wrong in a run, and how to see it again. */
+import { CheckFailure } from "./check-failure.ts";
 import { formatRunName } from "./options.ts";
 import type { RunResult } from "./run.ts";
 import type { Line } from "./story.ts";
-
-/** A run has failed. `cause` is what the scenario threw, if it did. */
-export class CheckFailure extends Error {
-  override readonly name: string = "CheckFailure";
-  readonly seed: number;
-  /** The value for the option `replay`. */
-  readonly replay: string;
-
-  constructor(message: string, seed: number, replay: string, cause?: unknown) {
-    super(message, cause === undefined ? undefined : { cause });
-    this.seed = seed;
-    this.replay = replay;
-  }
-}
 
 interface Finding {
   /** The run as its seed gave it, and with the fewest faults. */

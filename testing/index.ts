@@ -2,4 +2,4 @@
 
 export type { CheckOptions, CheckReport, FaultKind, RunReport, Scenario, TestMesh } from "./api.ts";
 export { check } from "./check.ts";
-export { CheckFailure } from "./failure.ts";
+export { CheckFailure } from "./check-failure.ts";
