@@ -98,7 +98,10 @@ export class Attempt {
       return;
     }
     this.target?.breaker.fail(this.#ticket, evidence, now);
-    if (evidence !== "refusal") this.target?.latency.failed(now - this.startedAt, now);
+    // A long poll that is cut off says as much against hedging as one that is answered.
+    if (error.short === "idle_timeout" && silentMs > 0)
+      this.target?.latency.answered(silentMs, now);
+    else if (evidence !== "refusal") this.target?.latency.failed(now - this.startedAt, now);
   }
 
   /** Canceled by the client. If it waited for long without a response, that counts as latency. */

@@ -214,8 +214,15 @@ export class Request implements StreamEnd, CarrierWaiter {
     const pin = connection && (logsIn ? pins.open(connection, this.id) : pins.find(connection));
     if (pin !== undefined) this.#routes.followLogin(pin, logsIn, this.#record);
     const { requestMs } = this.#routes.limits;
-    if (requestMs > 0) this.#deadlineAt ??= (this.#startedAt + requestMs) as Millis;
+    if (requestMs > 0 && !this.#isUnlimited) {
+      this.#deadlineAt ??= (this.#startedAt + requestMs) as Millis;
+    }
     return answer;
+  }
+
+  /** The route lifts the mesh's limit on silence, without a timeout of its own. */
+  get #isUnlimited(): boolean {
+    return this.#routes.limits.requestMs === Number.POSITIVE_INFINITY;
   }
 
   #answer(answer: DirectAnswer): void {
@@ -317,7 +324,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     const attempt = this.#attempt;
     if (attempt === undefined || this.#isHeadForwarded) return;
     if (now - attempt.startedAt >= this.#attempts.hedgeAfterMs) this.#hedge(attempt, now);
-    if (silentMs < RESPONSE_HEAD_IDLE_MS + RESPONSE_HEAD_SLACK_MS) return;
+    if (silentMs < RESPONSE_HEAD_IDLE_MS + RESPONSE_HEAD_SLACK_MS || this.#isUnlimited) return;
     if (this.#isPatient || this.#deadlineAt !== undefined || attempt.deadline !== undefined) return;
     const seconds = Math.round(silentMs / 1000);
     const what = `${this.#nameOfTarget()} sent no response head in ${seconds} s of silence`;
@@ -528,9 +535,11 @@ export class Request implements StreamEnd, CarrierWaiter {
     const isLeaving = destination.kind === "outside" || this.#external !== undefined;
     opening.idHigh = halfOfId(this.id, 0);
     opening.idLow = halfOfId(this.id, 8);
+    // Any deadline lifts the other agent's limit on silence, which patient requests do not have.
+    const endlessMs = this.#isUnlimited && !this.#isPatient ? Number.POSITIVE_INFINITY : undefined;
     opening.deadlineLeftMs = hasDeadline
       ? this.#deadlineLeft(this.#now())
-      : this.#routes.limits.attemptMs || undefined;
+      : this.#routes.limits.attemptMs || endlessMs;
     opening.port = registeredPort(target?.instance, destination.port);
     opening.extension = this.#routes.extensionFor(carrier, target?.instance, this.#front);
     opening.name = openingName(place, workloadOf(user), isLeaving ? remote : undefined);

@@ -138,7 +138,7 @@ export interface Forwarding {
 
 /** 0 and undefined mean the mesh's default. */
 export interface AttemptLimits {
-  /** From the start of the request to the end of the response, including all attempts. */
+  /** From the start of the request to the end of the response, including all attempts. May be infinite. */
   readonly requestMs: number;
   readonly attemptMs: number;
   readonly retry: RetryRule | undefined;

@@ -166,8 +166,10 @@ function redirectAnswer(
 }
 
 function limitsOf({ timeouts, retry }: RuleSpec): AttemptLimits {
+  const stated = timeouts?.request ?? timeouts?.backendRequest;
+  const isUnlimited = typeof stated === "string" && durationMs(stated) === 0;
   return {
-    requestMs: durationMs(timeouts?.request ?? "0s"),
+    requestMs: isUnlimited ? Number.POSITIVE_INFINITY : durationMs(timeouts?.request ?? "0s"),
     attemptMs: durationMs(timeouts?.backendRequest ?? "0s"),
     retry: retry && {
       statuses: retry.codes ?? [],
