@@ -18,16 +18,18 @@ import type { EventBus } from "../telemetry/events.ts";
 import type { Log } from "../telemetry/log.ts";
 import { createRequestMetrics } from "../telemetry/request-metrics.ts";
 import { instanceSubject, type Publish, ViewEvents } from "../telemetry/view-events.ts";
+import { CloneJudge } from "./clone-judge.ts";
 import { DialLog } from "./dial-log.ts";
 import { MemberLog } from "./member-log.ts";
 import type { AgentParts, EarlyParts, ServicePorts } from "./parts.ts";
 import { enforceRevocations } from "./revocations.ts";
 
-/** An agent that finds its key in use this soon after its start is considered the clone. */
-const CLONE_UPTIME_MS = 30_000;
-
 /** `ports` are opened after the node was created. */
-export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeListener {
+export function observeNode(
+  parts: EarlyParts,
+  epoch: number,
+  ports: () => ServicePorts,
+): NodeListener {
   const { log, events, registry, meshCache, state } = parts;
   const { roster } = parts.observation;
   const access = observeAccess(registry, log.component("policies"));
@@ -37,6 +39,10 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
   const { addressing } = parts.planes;
   const onDialed = observeDials(parts);
   addressing.onNameDialed = onDialed;
+  const clones = new CloneJudge(epoch);
+  const onDuplicate = (rivalEpoch?: number) => {
+    if (clones.mustStop(process.uptime() * 1_000, rivalEpoch)) stopAsClone(parts);
+  };
   return {
     onView: (view, former) => {
       members.onView(view);
@@ -52,7 +58,7 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
     onMemberEvent: (event) => {
       const isSilence = event.kind === "suspect" || event.kind === "dead";
       if (!isSilence || !viewEvents.isDismissed(event.peer)) members.onEvent(event);
-      if (event.kind === "duplicate_identity") onDuplicate(parts);
+      if (event.kind === "duplicate_identity") onDuplicate(event.epoch);
       if (event.kind === "joined") addressing.onMemberJoined();
       if (event.kind === "forgotten") meshCache.forget(event.peer);
     },
@@ -68,7 +74,7 @@ export function observeNode(parts: EarlyParts, ports: () => ServicePorts): NodeL
     onRefused: (peer, why) => membership.warn({ peer }, `refused a message from ${peer}: ${why}`),
     onDirectoryReport: (report) => {
       logReport(report, log);
-      if (report.kind === "duplicate_identity") onDuplicate(parts);
+      if (report.kind === "duplicate_identity") onDuplicate();
     },
     onDialed: (address, failure) => {
       onDialed(address, failure);
@@ -149,12 +155,7 @@ function recordReader({
   };
 }
 
-/**
- * Of two agents with one key, the younger one is the clone and stops, so that the older one can
- * work.
- */
-function onDuplicate({ failure, config }: Pick<AgentParts, "failure" | "config">): void {
-  if (process.uptime() * 1_000 > CLONE_UPTIME_MS) return;
+function stopAsClone({ failure, config }: Pick<AgentParts, "failure" | "config">): void {
   failure.reject(
     new GrapevineError(
       "conflict",

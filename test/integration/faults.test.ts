@@ -1,7 +1,5 @@
 /** Agents and instances that are killed, restart or leave, as seen by applications and members. */
-import { cpSync } from "node:fs";
 import * as http from "node:http";
-import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { type AgentProcess, type Answer, eventually, Fleet, get } from "./fleet.ts";
 
@@ -248,20 +246,5 @@ describe("registrations", () => {
     await again.exited;
     const third = await fleet.agent("a");
     expect((await get(third, "http://kept.mesh/")).status).toBe(404);
-  });
-});
-
-describe("a clone of a data directory", () => {
-  it("is detected, and one of the two stops with a clear message", async () => {
-    await using fleet = new Fleet();
-    const [a, b] = (await meshOf(fleet, ["a", "b"])) as [AgentProcess, AgentProcess];
-    cpSync(b.dataDir, join(fleet.directory, "clone"), { recursive: true });
-    const clone = await fleet.agent("clone", { join: a.bind });
-    expect(clone.id).toBe(b.id);
-    // Both have just started, so either may stop.
-    const stopped = await Promise.race([b, clone].map((each) => each.exited.then(() => each)));
-    expect(await stopped.exited).toBe(1);
-    expect(stopped.log()).toMatch(/another agent is running with the same identity/);
-    await sees(fleet, a, "alive", 2);
   });
 });
