@@ -70,15 +70,23 @@ function gone(node: KnownNode, facts: Facts): Finding | undefined {
       remedy: `Start it with a new identity; if the host is gone for good: grapevine forget ${name}`,
     };
   }
+  const isAlone = facts.surroundings.nodes.every((each) => each.self || isGone(each));
+  const restart = `its agent again; if the host is gone for good: grapevine forget ${name}`;
   return {
     ...aboutNode("dead_node", name),
     level: "warning",
     since,
     title: `Node ${name} is dead`,
     brief: `${name}: dead`,
-    reason: `${loss}${agreement(name, facts)}`,
-    remedy: `Start its agent again; if the host is gone for good: grapevine forget ${name}`,
+    reason: `${loss}${isAlone ? ALONE : agreement(name, facts)}`,
+    remedy: isAlone ? `Check this host's network first. Then start ${restart}` : `Start ${restart}`,
   };
+}
+
+const ALONE = "This agent reaches no other node, so it may be the one that is cut off.";
+
+function isGone({ state }: KnownNode): boolean {
+  return state === "dead" || state === "left";
 }
 
 function agreement(name: string, { parts }: Facts): string {

@@ -98,7 +98,10 @@ describe("a host that was replaced under its name", () => {
     const old = memberView("b", { id: nodeId("old"), state: "dead" });
     const answers = await answersOf({ members: [a, old, { ...successor, state: "dead" }] });
     expect(answers.verdict.findings).toMatchObject([
-      { title: "Node b is dead", reason: "All other nodes agree." },
+      {
+        title: "Node b is dead",
+        reason: expect.stringMatching(/^This agent reaches no other node/),
+      },
     ]);
   });
 });
