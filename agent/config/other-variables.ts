@@ -19,6 +19,12 @@ export const OTHER_VARIABLES: Readonly<Record<string, OtherVariable>> = {
     fallback: "asked for",
     example: "correct horse battery staple",
   },
+  GRAPEVINE_SIGNER: {
+    summary: "identity that signs policies; the same as `--signer`",
+    type: "path",
+    fallback: "the agent's identity",
+    example: "alice.id",
+  },
   GRAPEVINE_SERVICE: {
     summary: "set by the agent for exec checks and by `grapevine run`: the service",
     type: "string",

@@ -292,7 +292,7 @@ export const SETTINGS = {
       "With `0`, the main thread serves them, which takes the least memory. Each further thread can use " +
       "another processor. On Linux hosts with more than two processors, `auto` is one thread for every four " +
       "processors and 256 MiB of memory, at least one and at most four; the limits of a container count. It is " +
-      "`0` elsewhere, and if systemd opens the proxy's socket. Gateways and actors remain in the main thread. More than one " +
+      "`0` elsewhere. Actors remain in the main thread. More than one " +
       "requires Linux.",
     example: "2",
     fallback: "auto",
