@@ -66,10 +66,13 @@ function signing({ node }: ApiCall): Reply {
 
 async function apply({ node, query, body }: ApiCall): Promise<Reply> {
   const fields = readBodyFields(body, ["objects", "signed"], false);
-  const objects = fields.list("objects", 0, OBJECTS_MAX);
-  const signed = fields.list("signed", 0, OBJECTS_MAX);
+  const objects = fields.list("objects", 0, Number.MAX_SAFE_INTEGER);
+  const signed = fields.list("signed", 0, Number.MAX_SAFE_INTEGER);
+  const count = (objects ?? signed)?.length ?? 0;
   if ((objects === undefined) === (signed === undefined)) {
     fields.problem("", 'set either "objects" or "signed"');
+  } else if (count > OBJECTS_MAX) {
+    fields.problem("", `nothing was applied: a mesh holds ${OBJECTS_MAX} policies, not ${count}`);
   }
   throwProblems(fields);
   const bytes = signed?.map((text) => new Uint8Array(Buffer.from(String(text), "base64")));

@@ -68,7 +68,7 @@ export class AgentClient {
         agent: false,
       });
       const timer = setTimeout(() => {
-        reject(this.#silent(timeoutMs));
+        reject(this.#silent(method, timeoutMs));
         request.destroy();
       }, timeoutMs);
       const fail = (cause: Error) => {
@@ -97,10 +97,11 @@ export class AgentClient {
     });
   }
 
-  #silent(timeoutMs: number): GrapevineError {
+  #silent(method: Method, timeoutMs: number): GrapevineError {
+    const doubt = method === "GET" ? "" : ", and may still carry out the request";
     return new GrapevineError(
       "timeout",
-      `the agent at ${this.socket} did not answer within ${timeoutMs / 1000} s; ` +
+      `the agent at ${this.socket} did not answer within ${timeoutMs / 1000} s${doubt}; ` +
         "its log (`grapevine monitor`) may say why",
     );
   }
