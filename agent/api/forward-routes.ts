@@ -45,8 +45,8 @@ async function remove({ node, body, query }: ApiCall): Promise<Reply> {
   return { status: 200, body: removed.map(forwardShape) };
 }
 
-function forwardShape({ service, listen, port }: Forward): Record<string, unknown> {
-  return { service, listen, port: port ?? null };
+function forwardShape({ service, listen, port, problem }: Forward): Record<string, unknown> {
+  return { service, listen, port: port ?? null, ...(problem !== undefined && { problem }) };
 }
 
 function readService(fields: Fields): ServiceKey | undefined {

@@ -58,6 +58,8 @@ export interface NodeStatus {
    * why.
    */
   readonly vip: { readonly block: string; readonly problems: readonly string[] };
+  /** Ports that the agent keeps trying to open. */
+  readonly closedPorts: readonly { readonly of: string; readonly problem: string }[];
   /** "portable" is slower. `problem`: why libsodium could not be loaded, or "". */
   readonly encryption: {
     readonly library: "libsodium" | "portable";

@@ -11,6 +11,7 @@ import type { OutOfService } from "../registrations/maintenance.ts";
 import { VERSION } from "../version.ts";
 import type { Agent } from "./agent.ts";
 import { findForgettable } from "./forgettable.ts";
+import type { AgentParts } from "./parts.ts";
 import { reload } from "./reload.ts";
 import { revoke } from "./revocations.ts";
 
@@ -98,6 +99,7 @@ function status(agent: Agent): NodeStatus {
     advertised: { bind, link },
     unreached: addressing.unreached(),
     vip: agent.parts.names.status(),
+    closedPorts: closedPortsOf(agent.parts),
     encryption: encryption(),
     dataLoop: dataPlane.dataLoop,
     dataThreads: dataPlane.status(),
@@ -176,4 +178,15 @@ function forget(agent: Agent, wanted: string): Pick<MemberView, "id" | "name"> {
   const { id, name } = findForgettable(node.view(), wanted);
   if (!node.forget(id)) throw new GrapevineError("conflict", `${name} has just returned`);
   return { id, name };
+}
+
+function closedPortsOf({ names, forwards, gateways }: AgentParts): NodeStatus["closedPorts"] {
+  const { serverProblem } = names;
+  return [
+    ...(serverProblem === undefined ? [] : [{ of: "DNS", problem: serverProblem }]),
+    ...forwards
+      .waiting()
+      .map(({ service, problem = "" }) => ({ of: `forward to ${service}`, problem })),
+    ...gateways.waiting().map(({ gateway, why }) => ({ of: `Gateway ${gateway}`, problem: why })),
+  ];
 }

@@ -41,6 +41,8 @@ export class Forwards {
   /** Changes wait for the disk, and each depends on those before it. */
   readonly #sequencer = new Sequencer();
   readonly #retry = new Retry(() => this.restore());
+  /** Why stored forwards are not open, by listening address. */
+  readonly #problems = new Map<string, string>();
   #isClosed = false;
 
   constructor(options: ForwardsOptions) {
@@ -58,6 +60,7 @@ export class Forwards {
         try {
           await this.#listen({ service, port: port ?? undefined, listen: key }, protocol);
         } catch (error) {
+          this.#problems.set(key, (error as Error).message);
           problems.push(`${key} to ${service}: ${(error as Error).message}`);
         }
       }
@@ -67,7 +70,15 @@ export class Forwards {
   }
 
   list(): readonly Forward[] {
-    return [...this.#open.values()].map(({ forward }) => forward);
+    return [...[...this.#open.values()].map(({ forward }) => forward), ...this.waiting()];
+  }
+
+  /** Stored forwards whose port could not be opened. */
+  waiting(): readonly Forward[] {
+    return this.#closed().flatMap((forward) => {
+      const problem = this.#problems.get(forward.listen);
+      return problem === undefined ? [] : [{ ...forward, problem }];
+    });
   }
 
   add(forward: Forward): Promise<{ created: boolean; forward: Forward }> {
@@ -129,6 +140,7 @@ export class Forwards {
     }
     for (const forward of kept) {
       await this.#options.state.deleteForward(forward.listen);
+      this.#problems.delete(forward.listen);
       this.#options.onChange("forward.removed", forward);
     }
     return [...found.map(({ forward }) => forward), ...kept];
@@ -181,6 +193,7 @@ export class Forwards {
     const name = `forward:${forward.listen}`;
     const listener = await this.#options.openListener(address, name, target);
     const listening = { ...forward, listen: listener.address };
+    this.#problems.delete(forward.listen);
     this.#open.set(listening.listen, { forward: listening, protocol, listener });
     return listening;
   }

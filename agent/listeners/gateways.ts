@@ -49,11 +49,13 @@ export class Gateways {
     return [...this.#failed.values()].flatMap(({ port }) => port.address || []);
   }
 
-  /** Why ports of the Gateway, "NAMESPACE/NAME", are not open. */
+  /** The ports that are not open, and why. `gateway`: "NAMESPACE/NAME". */
+  waiting(): readonly { readonly gateway: string; readonly why: string }[] {
+    return [...this.#failed.values()].map(({ port, why }) => ({ gateway: port.gateway, why }));
+  }
+
   closedPorts(gateway: string): readonly string[] {
-    return [...this.#failed.values()].flatMap(({ port, why }) =>
-      port.gateway === gateway ? why : [],
-    );
+    return this.waiting().flatMap((port) => (port.gateway === gateway ? port.why : []));
   }
 
   /** The policies or the agent's certificate have changed. */

@@ -25,6 +25,8 @@ export interface Forward {
   readonly port: number | undefined;
   /** HOST:PORT where the agent listens, with the actual port. */
   readonly listen: string;
+  /** Why the agent does not listen there yet. */
+  readonly problem?: string;
 }
 
 /**

@@ -81,6 +81,7 @@ export class Names {
   readonly #restore = new Retry(() => this.#store());
   #reclaiming: NodeJS.Timeout | undefined;
   #server: DnsServer | undefined;
+  #serverProblem: string | undefined;
   #isOpen = false;
   #services: MeshView["services"] | undefined;
   #stored = "";
@@ -106,6 +107,11 @@ export class Names {
     return this.#server?.address ?? "off";
   }
 
+  /** Why the DNS server does not listen, although it should. */
+  get serverProblem(): string | undefined {
+    return this.#server === undefined ? this.#serverProblem : undefined;
+  }
+
   /** Rejects with `address_in_use` if the DNS server cannot listen. */
   async open(): Promise<void> {
     const { dns, view, warn } = this.#options;
@@ -119,7 +125,8 @@ export class Names {
     } catch (error) {
       if (dns?.isOptional !== true || (error as GrapevineError).short !== "address_in_use")
         throw error;
-      warn(`this agent resolves no names until the port is free: ${(error as Error).message}`);
+      this.#serverProblem = (error as Error).message;
+      warn(`this agent resolves no names until the port is free: ${this.#serverProblem}`);
       this.#reopen.after(true);
     }
   }

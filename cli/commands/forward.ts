@@ -83,6 +83,7 @@ async function list(call: Call): Promise<number> {
     const listen = { title: "LISTEN", cell: (row: Forward) => row.listen };
     const service = { title: "SERVICE", cell: (row: Forward) => row.service };
     const port = { title: "PORT", right: true, cell: (row: Forward) => row.port ?? "" };
-    return formatTable(forwards, [listen, service, port], call.terminal.style);
+    const problem = { title: "NOT OPEN", cell: (row: Forward) => row.problem ?? "" };
+    return formatTable(forwards, [listen, service, port, problem], call.terminal.style);
   });
 }

@@ -101,6 +101,7 @@ function rows(status: StatusShape): string[][] {
       : [["advertised", `${advertised.bind}, link ${advertised.link}`]]),
     ["vip", vip.block],
     ...vip.problems.map((problem) => ["", problem]),
+    ...(status.closedPorts ?? []).map(({ of, problem }) => ["not open", `${of}: ${problem}`]),
     ...(encryption?.library === "portable"
       ? [["encryption", `slower, because libsodium cannot be loaded: ${encryption.problem}`]]
       : []),

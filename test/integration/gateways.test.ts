@@ -168,6 +168,8 @@ describe("a Gateway", () => {
     await fleet.command(gateway, ["policy", "apply", "-f", file("late.json")]);
     const status = async () => (await fleet.command(gateway, ["policy", "get", "--json"])).stdout;
     await eventually("the reason", 10_000, status, (text) => /"Pending".*EADDRINUSE/s.test(text));
+    const { stdout } = await fleet.command(gateway, ["status"]);
+    expect(stdout).toMatch(/^not open +Gateway infra\/late: .*EADDRINUSE/ms);
     program.close();
     await eventually("the listener", 10_000, status, (text) => !text.includes("EADDRINUSE"));
     expect((await fetch(`http://127.0.0.1:${taken}/`)).status).toBe(404);

@@ -44,6 +44,7 @@ const STATUS: NodeStatus = {
   links: 2,
   addresses: { bind: "", link: "", proxy: "off", admin: "off", dns: "off", socket: "" },
   vip: { block: "off", problems: [] },
+  closedPorts: [],
   encryption: { library: "libsodium", cipher: "AES-256-GCM", problem: "" },
   dataLoop: { loop: "net", problem: "" },
   dataThreads: { running: 0, wanted: 0, restarts: 0, problem: "" },

@@ -66,6 +66,7 @@ describe("a forward", () => {
     stored.set(FORWARD.listen, { service: DB, port: null, protocol: "http" });
     isTaken = true;
     expect(await forwards.restore()).toEqual([expect.stringContaining("in use")]);
+    expect(forwards.list()).toEqual([{ ...FORWARD, problem: expect.stringContaining("in use") }]);
     isTaken = false;
     await expect.poll(() => forwards.list(), { timeout: 5_000 }).toEqual([FORWARD]);
   });
