@@ -5,6 +5,7 @@ import type { TestMesh } from "../../testing/index.ts";
 
 const KEYS = ["ada", "bob", "cy"];
 const OPENING = 100;
+const HOUR_MS = 3_600_000;
 
 export function accountType(batch: boolean) {
   const Account = defineActor(
@@ -13,6 +14,7 @@ export function accountType(batch: boolean) {
       async pay(to: string, amount: number): Promise<boolean> {
         if (ctx.state.balance < amount) return false;
         ctx.state.balance -= amount;
+        ctx.state.firstPaidAtMs ??= Date.now();
         ctx.send(Account, to).receive(amount);
         ctx.collection<number>("payments").set(ctx.call.id, amount);
         return true;
@@ -22,7 +24,7 @@ export function accountType(batch: boolean) {
       },
       balance: async () => ctx.state.balance,
     }),
-    { state: () => ({ balance: OPENING }), batch },
+    { state: () => ({ balance: OPENING, firstPaidAtMs: null as number | null }), batch },
   );
   return Account;
 }
@@ -69,10 +71,13 @@ export async function erasure(mesh: TestMesh, Account: AccountType): Promise<voi
   const reads = Promise.allSettled([mesh.actor(Account, "ada").balance()]);
   const last = Promise.allSettled([pay(), pay()]);
   await mesh.sleep(Math.random() * 10);
+  // The clocks of the nodes differ by far less.
+  const erasedAtMs = Date.now() + HOUR_MS / 2;
+  mesh.advanceDate(HOUR_MS);
   await mesh.erase(Account, "ada");
   await Promise.all([reads, last]);
   await mesh.settle();
   // Calls that were held up may have run after the erasure, but only on a new account.
-  const { balance } = await mesh.stateOf(Account, "ada");
-  ok(balance >= OPENING - 8, `ada is back, with ${balance}`);
+  const { firstPaidAtMs } = await mesh.stateOf(Account, "ada");
+  ok((firstPaidAtMs ?? Infinity) > erasedAtMs, "a payment from before the erasure is back");
 }
