@@ -165,7 +165,8 @@ export class Claims implements CallHolder {
     if (claim.isOver) return;
     const agent = this.#nextAgent(claim);
     if (agent === undefined) {
-      if (this.#isTooNew(claim)) this.#askLater(claim);
+      // If the view still shows a draining agent as the owner, a rerouted call would come straight back.
+      if (this.#isTooNew(claim) || !this.#isOwned(claim)) this.#askLater(claim);
       else this.#end(claim);
       return;
     }

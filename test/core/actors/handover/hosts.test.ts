@@ -2,6 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { defineActor } from "../../../../core/actors/definition.ts";
 import { SETTLED_MS } from "../../../../core/actors/handover/handover.ts";
+import type { Millis } from "../../../../core/types.ts";
 import { GossipingCluster } from "./gossiping-cluster.ts";
 
 const KEYS = Array.from({ length: 30 }, (_, at) => `k${at}`);
@@ -151,5 +152,21 @@ describe("a host that joins", () => {
     }
     expect(codes.get("overloaded")).toBeGreaterThanOrEqual(100);
     expect(codes.get("deadline_exceeded")).toBeLessThanOrEqual(1_000);
+  });
+});
+
+describe("a host that drains before others hear that it leaves", () => {
+  it("is not asked in a loop, and its keys move once they have heard", async () => {
+    const cluster = new GossipingCluster(() => 5);
+    cluster.join("n0", [counter("eager")]);
+    cluster.join("n1", [counter("eager")], "n0");
+    await cluster.clock.pass(1_000);
+    cluster.draining.add("n1");
+    const answers = addAll(cluster, "n0", 1);
+    cluster.clock.at((cluster.clock.now() + 100) as Millis, () =>
+      cluster.say("n1", { state: "left" }),
+    );
+    expect(await answers).toEqual(KEYS.map(() => 1));
+    expect(cluster.node("n0").sent).toBeLessThan(3 * KEYS.length);
   });
 });
