@@ -135,7 +135,7 @@ export function bundleKoffi(folder: string, targets: readonly Target[]): readonl
   return [resolve("node_modules/koffi/index.js")];
 }
 
-/** Creates one declaration file per entry, which must not depend on other packages. */
+/** Creates a declaration file per entry, and one that they share. None may import other packages. */
 export async function bundleDeclarations(
   entries: Readonly<Record<string, string>>,
   folder: string,
@@ -158,10 +158,12 @@ export async function bundleDeclarations(
   });
   const { output } = await declarations.write({ dir: folder, format: "esm" });
   await declarations.close();
+  const own = new Set(output.map(({ fileName }) => fileName));
   for (const chunk of output) {
-    if (chunk.type !== "chunk" || chunk.imports.length === 0) continue;
+    const foreign = chunk.type === "chunk" ? chunk.imports.filter((name) => !own.has(name)) : [];
+    if (foreign.length === 0) continue;
     throw new Error(
-      `${chunk.fileName} imports ${chunk.imports.join(", ")}; users would have to install it. ` +
+      `${chunk.fileName} imports ${foreign.join(", ")}; users would have to install it. ` +
         "Declare the type in the sources instead of importing it from a package",
     );
   }

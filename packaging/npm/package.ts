@@ -13,7 +13,7 @@ import { bundleCode, bundleDeclarations, bundleKoffi, bundleSodium } from "./bun
 import { notices } from "./notices.ts";
 
 /** The public modules, by file name in the package. */
-const MODULES = { index: "index.ts" };
+const MODULES = { index: "index.ts", testing: "testing/index.ts" };
 const COMMAND = "grapevine";
 /** Already bundled into the dashboard. */
 const PAGE_MODULES = ["node_modules/preact/dist/preact.js"];
@@ -81,6 +81,7 @@ function publishedManifest() {
     engines: { node: ">=24" },
     exports: {
       ".": { types: "./index.d.ts", default: "./index.js" },
+      "./testing": { types: "./testing.d.ts", default: "./testing.js" },
       "./agent.schema.json": "./agent.schema.json",
       "./package.json": "./package.json",
     },

@@ -3,7 +3,15 @@
  * project.
  */
 import { type ExecFileException, execFile, execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync } from "node:fs";
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+} from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -161,6 +169,62 @@ describe("the npm package", () => {
   });
 });
 
+/** The code in a page of the manual that begins with the name of this file. */
+function exampleOf(page: string, file: string): string {
+  const blocks = readFileSync(join(CHECKOUT, "docs", page), "utf8").split(/^```\w*\n/m);
+  const block = blocks.find((each) => each.startsWith(`// ${file}\n`));
+  if (block === undefined) throw new Error(`${page} has no example ${file}`);
+  return block;
+}
+
+/** Creates a folder in the project with the example of the test kit. */
+async function kitExample(name: string, runner: "node:test" | "vitest"): Promise<string> {
+  const folder = join(project, name);
+  mkdirSync(join(folder, "node_modules"), { recursive: true });
+  symlinkSync(join(CHECKOUT, "node_modules/vitest"), join(folder, "node_modules/vitest"));
+  const test = exampleOf("testing-actors.md", "shop.test.ts").replace("node:test", runner);
+  await writeFile(join(folder, "package.json"), '{ "type": "module" }');
+  await writeFile(join(folder, "shop.ts"), exampleOf("actors.md", "shop.ts"));
+  await writeFile(join(folder, "shop.test.ts"), test);
+  return folder;
+}
+
+describe("grapevine/testing in the npm package", () => {
+  it("runs the example of the manual in node:test, and fails it for a wrong actor", async () => {
+    const folder = await kitExample("in-node", "node:test");
+    const test = () => run(process.execPath, ["--test", "--test-reporter=spec"], folder);
+    expect(await test()).toMatch(/pass 2\n.*fail 0/);
+    const shop = exampleOf("actors.md", "shop.ts");
+    await writeFile(join(folder, "shop.ts"), shop.replace("7 * 86_400_000", "8 * 86_400_000"));
+    await expect(test()).rejects.toThrow(/CheckFailure: Seed 1 fails .*replay: "1(:none)?"/s);
+  });
+
+  it("runs it in vitest", async () => {
+    const folder = await kitExample("in-vitest", "vitest");
+    const vitest = join(CHECKOUT, "node_modules/vitest/vitest.mjs");
+    expect(await run(process.execPath, [vitest, "run"], folder)).toMatch(/Tests +2 passed/);
+  });
+
+  it("is not loaded with grapevine, and neither is the simulator", async () => {
+    const source = `
+      import { registerHooks } from "node:module";
+      let code = "";
+      registerHooks({
+        load(url, context, next) {
+          const loaded = next(url, context);
+          code += loaded.source ?? "";
+          return loaded;
+        },
+      });
+      for (const name of ["grapevine", "grapevine/testing"]) {
+        await import(name);
+        console.log(code.includes("CheckFailure"), code.includes("time stands still"));
+      }
+    `;
+    expect(await runSource("light.mjs", source)).toBe("false false\ntrue true\n");
+  });
+});
+
 describe("the declarations of the npm package", () => {
   const TSC = ["--noEmit", "--strict", "--module", "nodenext", "--types", "node"];
 
@@ -184,6 +248,24 @@ describe("the declarations of the npm package", () => {
     `;
     await writeFile(join(project, "typed.mts"), IMPORTED + wrong);
     await run(join(CHECKOUT, "node_modules/.bin/tsc"), [...TSC, "typed.mts"]);
+  });
+
+  it("give scenarios the types of their actors", async () => {
+    useNodeTypes("types-node-26");
+    const folder = await kitExample("typed", "node:test");
+    const wrong = `
+      import { tell } from "grapevine";
+      await check({ actors: [Cart] }, async (mesh) => {
+        mesh.actor(Cart, "ada")[tell].add(tea);
+        // @ts-expect-error: an item has a quantity.
+        await mesh.untilDone(Cart, "ada").add({ sku: "tea" });
+        // @ts-expect-error: the state has no total.
+        return (await mesh.stateOf(Cart, "ada")).total;
+      });
+    `;
+    await writeFile(join(folder, "shop.test.ts"), wrong, { flag: "a" });
+    const args = [...TSC, "--allowImportingTsExtensions", "shop.test.ts"];
+    await run(join(CHECKOUT, "node_modules/.bin/tsc"), args, folder);
   });
 });
 

@@ -33,6 +33,17 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   sim: ["core", "membership", "policies", "node", "sim"],
   lab: ["core", "membership", "policies", "node", "transport", "agent", "sim", "lab"],
   cli: ["core", "membership", "policies", "observe", "transport", "agent", "sim", "lab", "cli"],
+  testing: [
+    "core",
+    "membership",
+    "policies",
+    "node",
+    "transport",
+    "agent",
+    "sim",
+    "lab",
+    "testing",
+  ],
 };
 
 export const importTable: Rule = (files) => {
@@ -200,7 +211,7 @@ export const plainLiterals: Rule = (files) =>
 
 /** Read by people and tools, and not imported by anything. */
 const ENTRY_POINTS = new Set([
-  ...["index.ts", "agent/daemon.ts", "vitest.config.ts", "dashboard/build.ts"],
+  ...["index.ts", "testing/index.ts", "agent/daemon.ts", "vitest.config.ts", "dashboard/build.ts"],
   ...["test/integration/actor-host.ts", "test/integration/calling-service.ts"],
   ...["test/integration/packaged-command.ts"],
   ...["test/programs/install.ts", "test/programs/report.ts"],
