@@ -66,7 +66,7 @@ export class Http2UpstreamRequest implements StreamEnd, StreamHandler {
   /** Response bytes that were received but not yet returned to the instance's window. */
   #heldBytes = 0;
   /** The header block and the body, as long as they may have to be sent again on another connection. */
-  readonly #sent = new RequestCopy();
+  readonly #sent: RequestCopy;
   #blockBytes = 0;
   #recalls = 0;
   #informed: InformationalRate | undefined;
@@ -89,6 +89,7 @@ export class Http2UpstreamRequest implements StreamEnd, StreamHandler {
     this.#name = name;
     this.#attempt = attempt;
     this.#clock = clock;
+    this.#sent = new RequestCopy(clock);
     this.#answer = new ChunkWriter(stream);
     stream.end = this;
   }

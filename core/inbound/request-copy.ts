@@ -3,21 +3,29 @@
  * returned, so they have a budget of their own. A request without a copy is left to the retries of its caller.
  */
 import { Kept } from "../bytes/kept.ts";
+import { type ByteBudget, budgetPerNode } from "./byte-budget.ts";
 
 /** For all copies of a thread. They may take twice as much memory. */
 const COPIED_BYTES_MAX = 16 * 1024 * 1024;
 
-let copiedBytes = 0;
+const budgetOf = budgetPerNode();
 
 export class RequestCopy extends Kept {
+  readonly #budget: ByteBudget;
+
+  constructor(clock: object) {
+    super();
+    this.#budget = budgetOf(clock);
+  }
+
   override add(at: number, length: number): void {
-    if (copiedBytes + length > COPIED_BYTES_MAX) this.drop();
+    if (this.#budget.usedBytes + length > COPIED_BYTES_MAX) this.drop();
     else super.add(at, length);
-    if (this.isWhole) copiedBytes += length;
+    if (this.isWhole) this.#budget.usedBytes += length;
   }
 
   override clear(): void {
-    if (this.isWhole) copiedBytes -= this.length;
+    if (this.isWhole) this.#budget.usedBytes -= this.length;
     super.clear();
   }
 }
