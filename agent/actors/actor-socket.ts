@@ -65,21 +65,21 @@ export interface SocketListener {
 }
 
 export class ActorSocket {
+  /** How long this end waits beyond a deadline for the other to explain it. */
+  graceMs: number;
   readonly #socket: WebSocket;
   readonly #listener: SocketListener;
   readonly #clock: Clock;
   readonly #pending: CallTable;
   readonly #delays = new Delays();
-  readonly #graceMs: number;
   #nextId = 1;
   #parts: Buffer[] = [];
   #bytes = 0;
   #answering = 0;
   #isOver = false;
 
-  /** `graceMs`: how long this end waits beyond a deadline for the other to explain it. */
   constructor(socket: WebSocket, clock: Clock, listener: SocketListener, graceMs: number) {
-    this.#graceMs = graceMs;
+    this.graceMs = graceMs;
     this.#socket = socket;
     this.#listener = listener;
     this.#clock = clock;
@@ -95,7 +95,7 @@ export class ActorSocket {
       return;
     }
     const id = this.#takeId();
-    this.#pending.add(id, 0, deadlineLeftMs + this.#graceMs, done);
+    this.#pending.add(id, 0, deadlineLeftMs + this.graceMs, done);
     const head = this.#frame(FRAME.call, id, 4 + payload.length);
     head.writeUInt32BE(Math.ceil(deadlineLeftMs), HEADER_BYTES);
     head.set(payload, HEADER_BYTES + 4);

@@ -56,7 +56,7 @@ export class ActorSession implements ActorBackend, SocketListener {
     this.#workload = workload;
     this.#options = options;
     this.report = options.actors.report;
-    this.#socket = new ActorSocket(client, options.clock, this, GRACE_MS.host);
+    this.#socket = new ActorSocket(client, options.clock, this, 0);
   }
 
   get isHosting(): boolean {
@@ -190,6 +190,8 @@ export class ActorSession implements ActorBackend, SocketListener {
     const address = typeof pid === "number" && Number.isSafeInteger(pid) ? `pid ${pid}` : "";
     const hostings: Hosting[] = [];
     this.#isCurrent = typeof protocol === "number";
+    // As over links, calls to earlier hosts end exactly at their deadline.
+    this.#socket.graceMs = this.#isCurrent ? GRACE_MS.host : 0;
     try {
       for (const service of services) {
         const rebalance = eager.includes(actorTypeOf(service)) ? "eager" : "idle";
