@@ -23,6 +23,9 @@ const Counter = grapevine.defineActor(
 const Caller = grapevine.defineActor("caller", (context) => {
   let nested = Promise.resolve("not called");
   return {
+    async refuse() {
+      throw new Error("refused");
+    },
     async begin() {
       const patient = context.actor(Counter, "nested")[withOptions]({ timeoutMs: 20_000 });
       nested = patient.sleep(1_200).catch(() => "failed");
@@ -47,7 +50,8 @@ async function use(mesh: Grapevine.ActorReferences) {
   counter[tell].add(2);
   const value = { list: [1, "two", null], at: new Date(0), bytes: Uint8Array.of(7) };
   const caller = mesh.actor(Caller, "one");
-  await caller.outcome();
+  // Only a failed call is sure to be recorded, and so to give this type a series in the metrics.
+  await failure(caller.refuse());
   await failure(caller[withOptions]({ timeoutMs: 800 }).begin());
   return {
     total: await counter.add(3),
