@@ -1,61 +1,45 @@
-/**
- * Checks the acknowledged totals. Each key has one pending call at a time, so within one activation
- * every total must exceed the previous one; otherwise an acknowledged increment was lost. A new
- * activation starts at zero, because the state is in memory: increments of earlier activations are
- * counted separately.
- */
-export interface CountOutcome {
-  readonly key: string;
-  readonly total?: number;
-  readonly life?: string;
-  readonly error?: string;
-  readonly executed?: "no" | "unknown";
-}
+/** Compares what each cart holds with what its shopper has added. */
+
+export type CartOutcome =
+  | {
+      readonly key: string;
+      readonly added: number;
+      readonly quantity: number;
+      readonly pid: number;
+    }
+  | { readonly error: string };
 
 export class Ledger {
-  calls = 0;
-  /** Failed calls: those that did not run, and those that may have. */
-  refused = 0;
-  unknown = 0;
-  activations = 0;
-  reactivations = 0;
-  /** Increments of activations that have ended. */
-  gone = 0;
-  /** Acknowledged increments missing from later totals of the same activation; must stay 0. */
-  lost = 0;
-  /** Failed calls by reason. */
-  readonly #reasons = new Map<string, number>();
-  readonly #last = new Map<string, { readonly total: number; readonly life: string }>();
+  #added = 0;
+  #repeated = 0;
+  #moves = 0;
+  /** The process that last answered for each cart. */
+  readonly #hosts = new Map<string, number>();
+  readonly #wrongCarts = new Set<string>();
 
-  take({ key, total, life, error, executed }: CountOutcome): void {
-    this.calls += 1;
-    if (total === undefined || life === undefined) {
-      this.#reasons.set(`${error}`, (this.#reasons.get(`${error}`) ?? 0) + 1);
-      if (executed === "no") this.refused += 1;
-      else this.unknown += 1;
+  get isRight(): boolean {
+    return this.#added > 0 && this.#wrongCarts.size === 0;
+  }
+
+  take(outcome: CartOutcome): void {
+    if ("error" in outcome) {
+      this.#repeated += 1;
       return;
     }
-    const last = this.#last.get(key);
-    this.#last.set(key, { total, life });
-    if (last === undefined) this.activations += 1;
-    else if (last.life !== life) {
-      this.reactivations += 1;
-      this.gone += last.total;
-    } else if (total <= last.total) this.lost += last.total + 1 - total;
+    const { key, added, quantity, pid } = outcome;
+    this.#added += 1;
+    if (quantity !== added) this.#wrongCarts.add(key);
+    if ((this.#hosts.get(key) ?? pid) !== pid) this.#moves += 1;
+    this.#hosts.set(key, pid);
   }
 
   /** The summary at the end of the demo. */
   describe(): string {
-    const verdict =
-      this.lost === 0
-        ? "live owners lost no acknowledged increment"
-        : `LIVE OWNERS LOST ${this.lost} ACKNOWLEDGED INCREMENTS`;
-    const reasons = [...this.#reasons].map(([code, count]) => `${count} ${code}`).join(", ");
-    return [
-      `counter: ${this.calls} calls, ${this.refused} refused, ${this.unknown} of unknown outcome` +
-        `${reasons === "" ? "" : ` (${reasons})`}; ` +
-        `${this.activations} actors, ${this.reactivations} re-activations; ${verdict}`,
-      `  totals are in memory: ${this.gone} increments were on hosts that were killed or left`,
-    ].join("\n");
+    const { size } = this.#wrongCarts;
+    const verdict = size === 0 ? "no item was lost or doubled" : `${size} CARTS ARE WRONG`;
+    return (
+      `${this.#added} items in ${this.#hosts.size} carts, which changed hosts ${this.#moves} times; ` +
+      `${this.#repeated} calls had to be repeated; ${verdict}`
+    );
   }
 }

@@ -1,11 +1,11 @@
 /**
  * The demo: four agents, HTTP services that communicate through the mesh, an ordinary client that
- * sends requests at a steady rate, and faults. The exit code is 1 if any request of the client
- * failed. With --keep, the mesh keeps running with recurring faults until Ctrl-C, to be watched on
- * its dashboard.
+ * sends requests at a steady rate, shoppers whose carts are durable actors, and faults. The exit code
+ * is 1 if any request of the client failed, or a cart is wrong. With --keep, the mesh keeps running
+ * with recurring faults until Ctrl-C, to be watched on its dashboard.
  */
 import { fire } from "./fire.ts";
-import { type CountOutcome, Ledger } from "./ledger.ts";
+import { type CartOutcome, Ledger } from "./ledger.ts";
 import { failed, measure, type Outcome, type Phase } from "./measure.ts";
 import { type DemoAgent, local, Processes, type Service } from "./processes.ts";
 import { type MemberRow, table, View } from "./view.ts";
@@ -13,9 +13,9 @@ import { type MemberRow, table, View } from "./view.ts";
 const RATE_PER_SECOND = 100;
 const PHASE_MS = 4_500;
 const WARM_UP_MS = 1_500;
-/** The number of counters, and the pause between increments of each. */
-const COUNTERS = 10;
-const COUNT_PAUSE_MS = 100;
+/** The number of carts, and the pause between two items in each. */
+const CARTS = 10;
+const ITEM_PAUSE_MS = 200;
 const POLL_MS = 20;
 const isKept = process.argv.includes("--keep");
 /** Called by orders; they make a watched mesh more interesting. */
@@ -67,7 +67,7 @@ async function known(agent: DemoAgent, instances: number): Promise<void> {
   }
 }
 
-/** Waits until the agent knows this many hosts of the counter. */
+/** Waits until the agent knows this many hosts of carts. */
 async function hosted(agent: DemoAgent, hosts: number): Promise<void> {
   for (;;) {
     const [type] = (await local(agent, "GET", "/v1/actors")) as readonly { hosts: unknown[] }[];
@@ -108,18 +108,18 @@ async function startAgents(): Promise<[DemoAgent, DemoAgent, DemoAgent, DemoAgen
 async function run(): Promise<number> {
   const [a, b, c, d] = await startAgents();
   process.stdout.write(
-    "\nstarting three instances of orders, three of shop, and three hosts of a counter …\n",
+    "\nstarting three instances of orders, three of shop, and three hosts of carts …\n",
   );
   const [onB = []] = await Promise.all([host(b, true), host(c, true), host(d, true)]);
-  await Promise.all([b, c, d].map((agent) => processes.counterHost(agent)));
+  const [cartsOnB] = await Promise.all([b, c, d].map((agent) => processes.cartHost(agent)));
   await Promise.all([known(a, 3), hosted(a, 3)]);
   process.stdout.write(`dashboard: ${a.admin}/\n`);
   const unwatch = watch(a);
   processes.client(a, "http://shop.mesh/checkout", RATE_PER_SECOND, (line) =>
     outcomes.push(JSON.parse(line) as Outcome),
   );
-  processes.counterClient(a, COUNTERS, COUNT_PAUSE_MS, (line) =>
-    ledger.take(JSON.parse(line) as CountOutcome),
+  processes.shoppers(a, CARTS, ITEM_PAUSE_MS, (line) =>
+    ledger.take(JSON.parse(line) as CartOutcome),
   );
   while (outcomes.length === 0) await sleep(10);
   begin("first requests of new processes");
@@ -127,7 +127,8 @@ async function run(): Promise<number> {
   begin("calm");
   await sleep(PHASE_MS);
 
-  begin("kill -9 instance orders-b");
+  begin("kill -9 orders-b and carts-b");
+  cartsOnB?.kill("SIGKILL");
   onB[0]?.process.kill("SIGKILL");
   await sleep(PHASE_MS);
 
@@ -171,7 +172,7 @@ function report(): number {
     process.stdout.write(`  ${((at - startedAt) / 1000).toFixed(2)} s  ${status} ${why}\n`);
   }
   process.stdout.write(`${ledger.describe()}\n`);
-  return failures.length === 0 && outcomes.length > 0 ? 0 : 1;
+  return failures.length === 0 && outcomes.length > 0 && ledger.isRight ? 0 : 1;
 }
 
 function end(code: number): never {

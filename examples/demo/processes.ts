@@ -86,20 +86,18 @@ export class Processes {
     return { label, process: child };
   }
 
-  /** Starts a process that hosts the counter on the agent. */
-  async counterHost(agent: DemoAgent): Promise<void> {
-    const name = `counter-${agent.name}`;
-    await this.#firstLine(name, this.#spawn(name, here("counter-host.ts"), [agent.socket]));
+  /** Starts a process that hosts carts on the agent. All share one SQLite file. */
+  async cartHost(agent: DemoAgent): Promise<ChildProcess> {
+    const name = `carts-${agent.name}`;
+    const store = join(this.#directory, "actors.db");
+    const child = this.#spawn(name, here("cart-host.ts"), [agent.socket, store]);
+    await this.#firstLine(name, child);
+    return child;
   }
 
-  counterClient(
-    agent: DemoAgent,
-    keys: number,
-    pauseMs: number,
-    onLine: (line: string) => void,
-  ): void {
-    const args = [agent.socket, String(keys), String(pauseMs)];
-    const child = this.#spawn("counter-client", here("counter-client.ts"), args);
+  shoppers(agent: DemoAgent, carts: number, pauseMs: number, onLine: (line: string) => void): void {
+    const args = [agent.socket, String(carts), String(pauseMs)];
+    const child = this.#spawn("shoppers", here("shoppers.ts"), args);
     createInterface({ input: child.stdout as NodeJS.ReadableStream }).on("line", onLine);
   }
 
