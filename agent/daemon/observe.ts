@@ -207,6 +207,9 @@ function logReport(report: DirectoryReport, log: Log): void {
     case "equivocation":
       logger.warn(report, `${report.owner} published two documents with the same number`);
       return;
+    case "expired":
+      logger.debug(report, `dropped the document of ${report.owner}, whose lease is over`);
+      return;
     case "outrun":
       logger.info(report, "superseded documents from an earlier start of this agent");
   }

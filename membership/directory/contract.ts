@@ -76,6 +76,8 @@ export type DirectoryReport =
       readonly epoch: number;
       readonly seq: number;
     }
+  /** Dropped a document whose owner is gone, and whose lease is over. */
+  | { readonly kind: "expired"; readonly owner: NodeId }
   /** Found unknown statements under this node's key, and superseded them. */
   | { readonly kind: "outrun"; readonly epoch: number; readonly seq: number }
   /** Another process is publishing under this node's key right now; one of the two must stop. */

@@ -334,6 +334,9 @@ export class Directory {
       const over = partsOver(record, this.#isPresent(record.owner), wall);
       for (const statement of over) this.#tree.remove(statement);
       if (over.length > 0) out.changed(record.owner);
+      if (over.some(({ part }) => part === HEAD_PART)) {
+        out.report?.({ kind: "expired", owner: record.owner });
+      }
     }
   }
 

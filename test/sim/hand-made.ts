@@ -133,6 +133,13 @@ export const stored = (at: number, seq: number, wallMs = 0): TraceEvent => ({
   wallMs,
   hash: seq,
 });
+export const expired = (wallMs: number): TraceEvent => ({
+  at: 2,
+  kind: "expired",
+  node: 0,
+  owner: 1,
+  wallMs,
+});
 export const settled = (id: string, held: Partial<Held> = {}): TraceEvent => ({
   at: S,
   kind: "settled",

@@ -1,8 +1,8 @@
 /**
  * S-D2: a document is replaced only by a later one of the same owner and part.
  *
- * A document whose lease is over by the node's own clock may have been dropped, so a document
- * accepted after that replaces nothing.
+ * A document that was dropped while its lease was over by the node's own clock is gone, so one that
+ * is accepted after that replaces nothing.
  */
 import { CLOCK_TOLERANCE_MS } from "../../../core/trust/certificate.ts";
 import type { CreateChecker } from "../checker.ts";
@@ -25,7 +25,15 @@ export const monotoneStore: CreateChecker = () => {
       published: ({ node, part, epoch, seq, notAfter }) => {
         leases.set(`${node}/${part}/${epoch}.${seq}`, notAfter);
       },
-      stored: ({ node, owner, part, epoch, seq, wallMs }, report) => {
+      expired: ({ node, owner, wallMs }) => {
+        const parts = stored.get(node);
+        for (const [key, { epoch, seq }] of parts ?? []) {
+          if (!key.startsWith(`${owner}/`)) continue;
+          const notAfter = leases.get(`${key}/${epoch}.${seq}`);
+          if (notAfter !== undefined && notAfter + CLOCK_TOLERANCE_MS < wallMs) parts?.delete(key);
+        }
+      },
+      stored: ({ node, owner, part, epoch, seq }, report) => {
         const parts = stored.get(node) ?? new Map<string, Stored>();
         stored.set(node, parts);
         const key = `${owner}/${part}`;
@@ -33,9 +41,7 @@ export const monotoneStore: CreateChecker = () => {
         parts.set(key, { epoch, seq });
         if (previous === undefined) return;
         const isLater = epoch > previous.epoch || (epoch === previous.epoch && seq >= previous.seq);
-        const notAfter = leases.get(`${key}/${previous.epoch}.${previous.seq}`);
-        const isOver = notAfter !== undefined && notAfter + CLOCK_TOLERANCE_MS < wallMs;
-        if (isLater || isOver) return;
+        if (isLater) return;
         report(
           `n${node} replaced part ${part} of n${owner} at ${previous.epoch}.${previous.seq} ` +
             `by ${epoch}.${seq}`,
