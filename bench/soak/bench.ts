@@ -16,7 +16,13 @@ import { Churn } from "./churn.ts";
 const DEFAULT_MINUTES = 40;
 const SAMPLES = 20;
 const FAST = 10;
-const PAUSES_MS = { request: 40, replaceInstance: 500, replacePolicy: 1_000, replaceAgent: 30_000 };
+const PAUSES_MS = {
+  request: 40,
+  misdial: 40,
+  replaceInstance: 500,
+  replacePolicy: 1_000,
+  replaceAgent: 30_000,
+};
 const KINDS = ["heap after GC", "buffers after GC", "RSS"] as const;
 
 interface Sample {

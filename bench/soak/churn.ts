@@ -88,6 +88,12 @@ export class Churn {
     await Promise.all(asking);
   }
 
+  /** Agents keep thousands of failed requests, and that buffer would otherwise take hours to fill. */
+  async misdial(): Promise<void> {
+    for (const agent of this.#agents)
+      await get(agent, "http://absent.mesh/", {}, this.#connections);
+  }
+
   #agentOf(at: number): AgentProcess {
     return this.#agents[at % 2 === 0 ? 0 : 1];
   }
