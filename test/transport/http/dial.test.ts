@@ -141,7 +141,10 @@ describe("a name with several addresses", () => {
 
 describe("an instance that was registered by its port", () => {
   it("is reached on ::1 while nothing listens on 127.0.0.1", async () => {
-    const port = await echo("::1");
+    // A port that is free on ::1 may well be taken on 127.0.0.1, by a client of another test.
+    const port = await echo("127.0.0.1");
+    await once((servers.pop() as net.Server).close(), "close");
+    await echo("::1", port);
     const target = { host: "127.0.0.1", port };
     expect(await greet(target)).toBe("hello from ::1");
     expect(await greet({ ...target, isForRemote: false })).toBe("ECONNREFUSED");
