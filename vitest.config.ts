@@ -13,6 +13,8 @@ const SIMULATOR = [
   "test/sim/mutants/hunt.test.ts",
   "test/sim/{defences,defences-directory,determinism,regressions,scenarios}.test.ts",
   "test/bench/swim/experiment.test.ts",
+  "test/fuzz/fuzz.test.ts",
+  "test/policies/load/overload.test.ts",
 ];
 const REAL = "test/integration/sim-real.test.ts";
 /** Their files share modules, because loading these takes longer than most of the tests. */
@@ -21,6 +23,31 @@ const QUICK =
 const TIMED = "test/integration/{faults,rolling-restart,startup}.test.ts";
 /** Timed as well, and too slow for `npm test`. */
 const SLOW_TIMED = "test/integration/{floods,greedy-clients,verdict-table}.test.ts";
+const SLOW = "test/integration/{culprits,refusals,trust}.test.ts";
+
+function agents(
+  name: string,
+  files: string,
+  exclude: string[],
+  groupOrder: number,
+): TestProjectConfiguration {
+  return {
+    test: {
+      name,
+      include: [files],
+      exclude,
+      globalSetup: PACKAGED,
+      // The default depends on the number of processors. data-planes.test.ts has every combination.
+      env: { GRAPEVINE_DATA_THREADS: process.env["GRAPEVINE_DATA_THREADS"] ?? "0" },
+      pool: "forks",
+      // They wait more than they work.
+      maxWorkers: 4,
+      testTimeout: 120_000,
+      hookTimeout: 120_000,
+      sequence: { groupOrder },
+    },
+  };
+}
 
 function timed(name: string, files: string, groupOrder: number): TestProjectConfiguration {
   return {
@@ -48,6 +75,7 @@ export default defineConfig({
         test: {
           name: "unit",
           include: [QUICK],
+          exclude: SIMULATOR,
           pool: "threads",
           isolate: false,
           maxWorkers: 2,
@@ -67,22 +95,7 @@ export default defineConfig({
           sequence: { groupOrder: 0 },
         },
       },
-      {
-        test: {
-          name: "integration",
-          include: ["test/integration/**/*.test.ts"],
-          exclude: [TIMED, SLOW_TIMED, REAL],
-          globalSetup: PACKAGED,
-          // The default depends on the number of processors. data-planes.test.ts has every combination.
-          env: { GRAPEVINE_DATA_THREADS: process.env["GRAPEVINE_DATA_THREADS"] ?? "0" },
-          pool: "forks",
-          // They wait more than they work.
-          maxWorkers: 4,
-          testTimeout: 120_000,
-          hookTimeout: 120_000,
-          sequence: { groupOrder: 1 },
-        },
-      },
+      agents("integration", "test/integration/**/*.test.ts", [TIMED, SLOW_TIMED, SLOW, REAL], 1),
       timed("integration-timed", TIMED, 2),
       {
         test: {
@@ -113,6 +126,7 @@ export default defineConfig({
         },
       },
       timed("system-timed", SLOW_TIMED, 7),
+      agents("system-agents", SLOW, [], 8),
       {
         test: {
           name: "compatibility",
