@@ -84,7 +84,7 @@ function rows(list: ListName): string {
   return `unnest(${arrays.join(", ")}) WITH ORDINALITY w (${fields.join(", ")}, ord)`;
 }
 
-/** A plan that was made while a table was empty would otherwise scan it for ever. */
+/** Otherwise, a query plan cached while a table was empty keeps using sequential scans. */
 function routine(name: string, takes: string, returns: string, isWriting: boolean, body: string) {
   return `
 CREATE FUNCTION grapevine.${name}(store_id text, ${takes}) RETURNS ${returns} LANGUAGE plpgsql
