@@ -23,6 +23,7 @@ export const ENVELOPE_KINDS = {
   policy: 4,
   receipt: 5,
   revocations: 6,
+  auditHead: 32,
 } as const;
 export type EnvelopeKind = (typeof ENVELOPE_KINDS)[keyof typeof ENVELOPE_KINDS];
 

@@ -70,7 +70,7 @@ const SUBFOLDER_ORDER: Readonly<Record<string, string>> = {
     "inbound outbound < actors memory",
   agent:
     "actors registrations < config < client policies telemetry < identity < listeners < " +
-    "names threads < observe < api < daemon < embedded",
+    "names threads < observe < audit < api < daemon < embedded",
 };
 
 /** Undefined for a file at the top of its folder. */
