@@ -18,3 +18,17 @@ it.each([
   mesh.clock.advance(3_600_000);
   expect(observer.lines).toEqual(lines);
 });
+
+it("stops hedging a service whose polls are cut off before any is answered", () => {
+  const mesh = new RouterFixture(meshView(["a", "b"].map((id) => instance(id, `on-${id}`))));
+  const attemptsOfOnePoll = () => {
+    const before = mesh.backends.attempts.length;
+    const { observer } = mesh.open(front());
+    mesh.clock.advance(70_000);
+    expect(observer.lines).toEqual(["error idle_timeout"]);
+    return mesh.backends.attempts.length - before;
+  };
+  expect(attemptsOfOnePoll()).toBe(2);
+  for (let poll = 0; poll < 5; poll += 1) attemptsOfOnePoll();
+  expect(attemptsOfOnePoll()).toBe(1);
+});
