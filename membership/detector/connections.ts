@@ -343,11 +343,17 @@ export class Connections {
 
   /**
    * A connection may stay half open forever (lost NAT state, duplicate identity); a new one settles
-   * it.
+   * it. Silence is telling where an answer is due: from a subject, and from a member that has had
+   * time to refute a suspicion.
    */
   #hangUpSilent(now: Millis, out: MembershipOutput): void {
     const { members, observers, peers } = this.#parts;
-    for (const slot of observers.subjects()) {
+    const expected = new Set(observers.subjects());
+    for (const [slot, { verdict }] of members.accused()) {
+      const isOverdue = verdict === "suspect" && now - members.since(slot) > SILENT_CONNECTION_MS;
+      if (isOverdue) expected.add(slot);
+    }
+    for (const slot of expected) {
       const peer = peers.get(members.registry.idOf(slot));
       if (peer !== undefined && now - peer.heardAt > SILENT_CONNECTION_MS) out.hangUp(peer.id);
     }
