@@ -1,5 +1,5 @@
 /** The rights of a certificate, as rows of a table. */
-import { RIGHTS, type Right, type Rights } from "../core/trust/certificate.ts";
+import { RIGHTS, type Right, type Rights } from "../core/trust/patterns.ts";
 
 const TITLES: Readonly<Record<Right, string>> = {
   services: "may offer",

@@ -1,7 +1,7 @@
 /** Accepts lists of revoked certificates from operators, and enforces those that are in force in the mesh. */
 
 import { GrapevineError } from "../../core/errors.ts";
-import { readKeptCertificate } from "../../core/trust/certificate.ts";
+import { isRevokedAt, readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { Trust } from "../identity/trust.ts";
 import { Retry } from "../retry.ts";
 import type { AgentParts, EarlyParts } from "./parts.ts";
@@ -36,7 +36,7 @@ export function enforceRevocations(parts: EarlyParts): void {
 export function isRevoked(bytes: Uint8Array | undefined, trust: Trust, wallMs: number): boolean {
   const certificate = readKeptCertificate(bytes);
   if (certificate === undefined) return false;
-  return trust.revocations.has(certificate.authority, certificate.serial, wallMs);
+  return isRevokedAt(certificate, trust.revocations, wallMs);
 }
 
 function keep({ state, trust }: EarlyParts): Promise<void> {

@@ -9,7 +9,7 @@ import {
   ACTOR_HOSTINGS_PER_AGENT_MAX,
   INSTANCES_PER_AGENT_MAX,
 } from "../../core/limits.ts";
-import { CERTIFICATE_BYTES_MAX } from "../../core/trust/certificate.ts";
+import { ROOT_SIGNED_BYTES_MAX } from "../../core/trust/certificate.ts";
 import type { InstanceEntry } from "../../membership/directory/document.ts";
 import { SHARDS_MAX, validateOwnContent } from "../../membership/directory/document-codec.ts";
 
@@ -28,7 +28,7 @@ const LARGEST_HEAD = {
   region: "x".repeat(63),
   labels: Object.fromEntries(LABEL_NAMES.map((name) => [name, LABEL_VALUE])),
   version: "x".repeat(64),
-  certificate: new Uint8Array(CERTIFICATE_BYTES_MAX),
+  certificate: new Uint8Array(ROOT_SIGNED_BYTES_MAX),
 };
 
 /** Space reserved for actor types, which are never refused for lack of space. */

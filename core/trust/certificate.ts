@@ -3,7 +3,7 @@
  * and the services that it may offer. It is part of the Noise handshake on both planes and of every
  * owner document. Its validity only depends on its bytes, the roots and the wall clock, so that all
  * nodes reach the same verdict. Unknown fields are preserved, because the signed bytes are
- * forwarded unchanged.
+ * forwarded unchanged. A certificate that an issuer has signed contains the issuer's own.
  */
 import { assert } from "../assert.ts";
 import { isLabel } from "../names.ts";
@@ -11,13 +11,24 @@ import type { Signer, Verifier } from "../seams.ts";
 import type { NodeId, WallMillis } from "../types.ts";
 import { matchesWildcard } from "../wildcard.ts";
 import { ENVELOPE_KINDS, openEnvelope, sealEnvelope, verifyEnvelope } from "./envelope.ts";
-import { isNodeId, isPlace, isText, isTrustDomain, isWhole } from "./fields.ts";
-import type { Revocations } from "./revocations.ts";
+import { isBytes, isNodeId, isPlace, isSerial, isTime, isTrustDomain, isWhole } from "./fields.ts";
+import {
+  findExcess,
+  type Grant,
+  ISSUER_BYTES_MAX,
+  type IssuerCertificate,
+  readIssuer,
+} from "./issuer.ts";
+import { isListOf, isServicePattern, type Right, type Rights } from "./patterns.ts";
+import { nameEntry, originEntry, type Revocations } from "./revocations.ts";
 import { formatUtc } from "./utc.ts";
 
-/** The certificate is sent in the Noise handshake, whose messages have at most 64 KiB in total. */
-export const CERTIFICATE_BYTES_MAX = 8 * 1024;
-/** The maximum number of patterns in a certificate. */
+/** The certificate is sent in the Noise handshake, before which a peer may send 32 KiB. */
+export const CERTIFICATE_BYTES_MAX = 20 * 1024;
+/** The maximum number of patterns for each right: a host may run a hundred workloads. */
+const CERTIFICATE_PATTERNS_MAX = 256;
+/** What an authority signs itself stays within the limits of earlier releases. */
+export const ROOT_SIGNED_BYTES_MAX = 8 * 1024;
 export const CERTIFICATE_SERVICES_MAX = 64;
 /**
  * How far a node's clock may be behind the authority's, because certificates are often used within
@@ -27,14 +38,11 @@ export const CERTIFICATE_SERVICES_MAX = 64;
 export const CLOCK_TOLERANCE_MS = 5 * 60_000;
 
 const CERTIFICATE_VERSION = 1;
-const UNIX_MS_MAX = 253_402_300_799_999;
-const SERIAL = /^[0-9a-f]{1,64}$/;
-const PATTERN_PART = /^[a-z0-9*-]{1,63}$/;
 
 export interface Certificate {
   readonly version: number;
   readonly trustDomain: string;
-  /** The authority's Ed25519 key, written as a NodeId. */
+  /** The Ed25519 key that has signed it, written as a NodeId: a root's, or an issuer's. */
   readonly authority: NodeId;
   /** The certified node. */
   readonly peer: NodeId;
@@ -61,16 +69,51 @@ export interface Certificate {
   readonly notAfter: number;
   /** Lower-case hex, unique per authority; revocation names it. */
   readonly serial: string;
+  /** Set if an issuer has signed it. */
+  readonly delegation?: Delegation | undefined;
 }
 
-export const RIGHTS = ["services", "policies", "gateways", "observe", "workloads"] as const;
-export type Right = (typeof RIGHTS)[number];
-/** The patterns of each right. */
-export type Rights = Readonly<Record<Right, readonly string[]>>;
+/** The authority does not know the serials of an issuer, so it revokes by what renewals preserve. */
+export interface Origin {
+  /** The serial of the invite, or of the authority's certificate, from which the rights stem. */
+  readonly origin: string;
+  /** When that was signed. A revocation of the name applies to earlier grants only. */
+  readonly grantedAt: number;
+}
+
+export interface Delegation extends Origin {
+  readonly issuer: IssuerCertificate;
+}
 
 export function rightsOf(certificate: Pick<Certificate, Right>): Rights {
   const { services, policies, gateways, observe, workloads = services } = certificate;
   return { services, policies, gateways, observe, workloads };
+}
+
+export function grantOf(certificate: Certificate): Grant {
+  const { name, zone, region } = certificate;
+  return { name, zone, region, ...rightsOf(certificate) };
+}
+
+/** The root on which the certificate depends. */
+export function rootOf({ authority, delegation }: Certificate): NodeId {
+  return delegation?.issuer.authority ?? authority;
+}
+
+/** Whether the certificate, its issuer, its name or its origin was revoked at that time. */
+export function isRevokedAt(
+  certificate: Certificate,
+  revocations: Pick<Revocations, "has">,
+  wall: number,
+): boolean {
+  const { serial, name, delegation } = certificate;
+  const root = rootOf(certificate);
+  if (delegation === undefined) return revocations.has(root, serial, wall);
+  return (
+    revocations.has(root, delegation.issuer.serial, wall) ||
+    revocations.has(root, originEntry(delegation.origin), wall) ||
+    revocations.has(root, nameEntry(name), wall, delegation.grantedAt)
+  );
 }
 
 export type CertificateRefusal =
@@ -78,6 +121,7 @@ export type CertificateRefusal =
   | "trust_domain"
   | "authority"
   | "signature"
+  | "limits"
   | "peer"
   | "not_yet_valid"
   | "expired"
@@ -101,7 +145,10 @@ export interface CertificateExpectation {
 type RareRights = "policies" | "gateways" | "observe";
 
 /** The claims to certify. Permissions that are omitted are not granted. */
-export type CertificateFields = Omit<Certificate, "version" | "authority" | RareRights> &
+export type CertificateFields = Omit<
+  Certificate,
+  "version" | "authority" | "delegation" | RareRights
+> &
   Partial<Pick<Certificate, RareRights>>;
 
 /** Signs a certificate as the authority. Throws for fields that readCertificate would refuse. */
@@ -112,6 +159,16 @@ export function issueCertificate(fields: CertificateFields, authority: Signer): 
   return bytes;
 }
 
+/** Signs a certificate as the issuer whose certificate is `issuer`. The result may be too large. */
+export function issueDelegated(
+  fields: CertificateFields & Origin,
+  issuer: Uint8Array,
+  signer: Signer,
+): Uint8Array {
+  const certificate = { version: CERTIFICATE_VERSION, authority: signer.id, ...fields, issuer };
+  return sealEnvelope(ENVELOPE_KINDS.certificate, certificate, signer);
+}
+
 /**
  * Decodes a certificate without verifying it. Returns undefined if the bytes are not a certificate.
  */
@@ -119,6 +176,13 @@ export function readCertificate(bytes: Uint8Array): Certificate | undefined {
   if (bytes.length > CERTIFICATE_BYTES_MAX) return undefined;
   const envelope = openEnvelope(bytes);
   if (envelope === undefined || envelope.kind !== ENVELOPE_KINDS.certificate) return undefined;
+  const isDelegated = envelope.fields["issuer"] !== undefined;
+  const delegation = isDelegated ? readDelegation(envelope.fields) : undefined;
+  if (isDelegated ? delegation === undefined : bytes.length > ROOT_SIGNED_BYTES_MAX)
+    return undefined;
+  const patternsMax = isDelegated ? CERTIFICATE_PATTERNS_MAX : CERTIFICATE_SERVICES_MAX;
+  const isPatterns = (value: unknown): value is string[] =>
+    isListOf(value, isServicePattern, patternsMax);
   const { version, trustDomain, authority, peer, name, zone, region } = envelope.fields;
   const { services, policies = [], gateways = [], observe = [], workloads } = envelope.fields;
   const { notBefore, notAfter, serial } = envelope.fields;
@@ -126,8 +190,7 @@ export function readCertificate(bytes: Uint8Array): Certificate | undefined {
   if (!isTrustDomain(trustDomain) || !isNodeId(authority) || !isNodeId(peer)) return undefined;
   if (typeof name !== "string" || !isLabel(name)) return undefined;
   if (!isPlace(zone) || !isPlace(region)) return undefined;
-  if (!isWhole(notBefore, UNIX_MS_MAX) || !isWhole(notAfter, UNIX_MS_MAX)) return undefined;
-  if (!isText(serial, 64) || !SERIAL.test(serial)) return undefined;
+  if (!isTime(notBefore) || !isTime(notAfter) || !isSerial(serial)) return undefined;
   if (!isPatterns(services) || !isPatterns(policies)) return undefined;
   if (!isPatterns(gateways) || !isPatterns(observe)) return undefined;
   if (workloads !== undefined && !isPatterns(workloads)) return undefined;
@@ -147,7 +210,15 @@ export function readCertificate(bytes: Uint8Array): Certificate | undefined {
     notBefore,
     notAfter,
     serial,
+    delegation,
   };
+}
+
+function readDelegation(fields: Readonly<Record<string, unknown>>): Delegation | undefined {
+  const { issuer: bytes, origin, grantedAt } = fields;
+  const issuer = isBytes(bytes, ISSUER_BYTES_MAX) ? readIssuer(bytes) : undefined;
+  if (issuer === undefined || !isSerial(origin) || !isTime(grantedAt)) return undefined;
+  return { issuer, origin, grantedAt };
 }
 
 const read = new WeakMap<Uint8Array, Certificate>();
@@ -175,10 +246,11 @@ export function checkCertificate(
         `"${expect.trustDomain}"`,
     );
   }
-  if (!expect.roots.includes(authority)) {
+  const root = rootOf(certificate);
+  if (!expect.roots.includes(root)) {
     return refuse(
       "authority",
-      `the certificate of "${name}" was issued by authority ${authority}, which is not among ` +
+      `the certificate of "${name}" was issued by authority ${root}, which is not among ` +
         `this node's roots`,
     );
   }
@@ -188,6 +260,8 @@ export function checkCertificate(
       `the signature on the certificate of "${name}" is not its authority's`,
     );
   }
+  const overreach = checkDelegation(bytes, certificate, expect.verifier);
+  if (overreach !== undefined) return overreach;
   if (peer !== expect.peer) {
     return refuse(
       "peer",
@@ -208,10 +282,33 @@ export function checkCertificate(
         `with "grapevine ca issue"`,
     );
   }
-  if (expect.revocations?.has(authority, certificate.serial, expect.wall) === true) {
+  if (expect.revocations && isRevokedAt(certificate, expect.revocations, expect.wall)) {
     return refuse("revoked", `the certificate of "${name}" was revoked`);
   }
   return { ok: true, certificate };
+}
+
+/** Returns a refusal unless the root permits the issuer, if there is one, to sign this certificate. */
+function checkDelegation(
+  bytes: Uint8Array,
+  certificate: Certificate,
+  verifier: Verifier,
+): CertificateVerdict | undefined {
+  const { trustDomain, authority, name, notBefore, notAfter, delegation } = certificate;
+  if (delegation === undefined) return undefined;
+  const { issuer } = delegation;
+  const issuerBytes = openEnvelope(bytes)?.fields["issuer"] as Uint8Array;
+  const isSameIssuer = issuer.key === authority && issuer.trustDomain === trustDomain;
+  if (!isSameIssuer || !verifyEnvelope(issuerBytes, issuer.authority, verifier)) {
+    return refuse("signature", `the issuer of the certificate of "${name}" is not certified`);
+  }
+  const isTooLong = notAfter > issuer.notAfter || notAfter - notBefore > issuer.ttlMsMax;
+  const excess =
+    isTooLong || notBefore < issuer.notBefore
+      ? "this validity period"
+      : findExcess(issuer, grantOf(certificate));
+  if (excess === undefined) return undefined;
+  return refuse("limits", `the issuer ${issuer.name} may not certify "${name}" with ${excess}`);
 }
 
 /** Whether the certificate permits its node to offer namespace/name. */
@@ -241,21 +338,6 @@ export function permits(patterns: readonly string[], namespace: string, name: st
       matchesWildcard(pattern.slice(slash + 1), name)
     );
   });
-}
-
-function isPatterns(value: unknown): value is string[] {
-  return (
-    Array.isArray(value) &&
-    value.length <= CERTIFICATE_SERVICES_MAX &&
-    value.every(isServicePattern)
-  );
-}
-
-/** "NS/NAME", each part of a-z, 0-9, "-" and "*". */
-export function isServicePattern(value: unknown): value is string {
-  if (typeof value !== "string") return false;
-  const parts = value.split("/");
-  return parts.length === 2 && parts.every((part) => PATTERN_PART.test(part));
 }
 
 function refuse(code: CertificateRefusal, reason: string): CertificateVerdict {

@@ -23,6 +23,12 @@ export const ENVELOPE_KINDS = {
   policy: 4,
   receipt: 5,
   revocations: 6,
+  issuer: 16,
+  invite: 17,
+  roots: 18,
+  request: 19,
+  refusal: 20,
+  inviteProof: 21,
   auditHead: 32,
 } as const;
 export type EnvelopeKind = (typeof ENVELOPE_KINDS)[keyof typeof ENVELOPE_KINDS];

@@ -8,6 +8,8 @@ import type { NodeId } from "../types.ts";
 const NODE_ID = /^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$/;
 const PLACE = /^[\w.-]{0,63}$/;
 const TRUST_DOMAIN = /^[a-z0-9](?:[a-z0-9._-]{0,253}[a-z0-9])?$/;
+const SERIAL = /^[0-9a-f]{1,64}$/;
+const UNIX_MS_MAX = 253_402_300_799_999;
 
 export function isNodeId(value: unknown): value is NodeId {
   return typeof value === "string" && NODE_ID.test(value);
@@ -25,6 +27,15 @@ export function isTrustDomain(value: unknown): value is string {
 
 export function isWhole(value: unknown, max: number): value is number {
   return typeof value === "number" && Number.isSafeInteger(value) && value >= 0 && value <= max;
+}
+
+/** Unix milliseconds before the year 10000. */
+export function isTime(value: unknown): value is number {
+  return isWhole(value, UNIX_MS_MAX);
+}
+
+export function isSerial(value: unknown): value is string {
+  return typeof value === "string" && SERIAL.test(value);
 }
 
 /** A string without control characters, of at most `lengthMax` UTF-16 units. */

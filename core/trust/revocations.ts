@@ -15,6 +15,7 @@ const LIST_BYTES_MAX = 512 * 1024;
 const UNIX_MS_MAX = 253_402_300_799_999;
 
 export interface RevokedCertificate {
+  /** Of a node, an issuer or an invite; or the result of nameEntry or originEntry. */
   readonly serial: string;
   /** Statements signed before this time remain valid. */
   readonly revokedAt: number;
@@ -28,6 +29,16 @@ export interface RevocationList {
   /** Increases with each list of the authority. */
   readonly number: number;
   readonly entries: readonly RevokedCertificate[];
+}
+
+/** Stands for all certificates that issuers have signed for a name. */
+export function nameEntry(name: string): string {
+  return `@${name}`;
+}
+
+/** Stands for all certificates that issuers have signed because of this invite or certificate. */
+export function originEntry(serial: string): string {
+  return `+${serial}`;
 }
 
 export function signRevocations(
@@ -65,16 +76,16 @@ export interface RevocationTrust {
 export class Revocations {
   readonly #trust: () => RevocationTrust;
   readonly #lists = new Map<NodeId, RevocationList & { readonly message: Uint8Array }>();
-  readonly #revoked = new Map<string, number>();
+  readonly #revoked = new Map<string, number[]>();
 
   constructor(trust: () => RevocationTrust) {
     this.#trust = trust;
   }
 
-  /** Whether the certificate was revoked at that time. */
-  has(authority: NodeId, serial: string, at: number): boolean {
-    const revokedAt = this.#revoked.get(keyOf(authority, serial));
-    return revokedAt !== undefined && revokedAt <= at;
+  /** Whether the certificate was revoked at that time. Revocations before `since` do not count. */
+  has(authority: NodeId, serial: string, at: number, since = 0): boolean {
+    const times = this.#revoked.get(keyOf(authority, serial));
+    return times?.some((revokedAt) => since <= revokedAt && revokedAt <= at) === true;
   }
 
   trusts(authority: NodeId): boolean {
@@ -108,7 +119,8 @@ export class Revocations {
       this.#revoked.delete(keyOf(authority, serial));
     }
     for (const { serial, revokedAt } of list.entries) {
-      this.#revoked.set(keyOf(authority, serial), revokedAt);
+      const key = keyOf(authority, serial);
+      this.#revoked.set(key, [...(this.#revoked.get(key) ?? []), revokedAt]);
     }
     this.#lists.set(authority, { ...list, message });
     return true;

@@ -21,7 +21,10 @@ import {
   sealEnvelope,
   verifyEnvelope,
 } from "../../core/trust/envelope.ts";
-import { isNodeId, isWhole } from "../../core/trust/fields.ts";
+import { isBytes, isNodeId, isRecord, isWhole } from "../../core/trust/fields.ts";
+import { ISSUER_BYTES_MAX } from "../../core/trust/issuer.ts";
+import { isListOf } from "../../core/trust/patterns.ts";
+import { ROOTS_MAX } from "../../core/trust/roots.ts";
 import { sha256, toHex } from "../../core/trust/sha256.ts";
 import type { NodeId, WallMillis } from "../../core/types.ts";
 import type { InstanceEntry, OwnerDocument, VitalsDocument } from "./document.ts";
@@ -267,6 +270,7 @@ function readOwner(
     certificate: fields["certificate"] as Uint8Array,
     instances: instances.map(readInstance),
     ...readMaintenance(fields["maintenance"]),
+    ...readTrustNotice(fields["trust"]),
   };
   return { kind: "owner", ...head, document, shardSeqs, failing };
 }
@@ -279,6 +283,14 @@ function readInstance(entry: InstanceEntry): InstanceEntry {
 
 function readMaintenance(reason: unknown): { readonly maintenance?: string } {
   return typeof reason === "string" ? { maintenance: reason } : {};
+}
+
+/** Earlier releases ignore this field, so a malformed one must not invalidate the document. */
+function readTrustNotice(value: unknown): Pick<OwnerDocument, "trust"> {
+  if (!isRecord(value)) return {};
+  const { roots, issuer } = value;
+  if (!isListOf(roots, isNodeId, 2 * ROOTS_MAX)) return {};
+  return { trust: isBytes(issuer, ISSUER_BYTES_MAX) ? { roots, issuer } : { roots } };
 }
 
 function readVitals(

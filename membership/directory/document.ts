@@ -45,6 +45,16 @@ export interface OwnerDocument {
   readonly instances: readonly InstanceEntry[];
   /** Set while the whole host is in maintenance, as for an instance. */
   readonly maintenance?: string;
+  /** Absent if the owner knows neither issuers nor root rotation. */
+  readonly trust?: TrustNotice;
+}
+
+/** What other agents must know before they rely on an issuer or on a new root. */
+export interface TrustNotice {
+  /** The roots that the owner trusts. */
+  readonly roots: readonly NodeId[];
+  /** Its certificate as an issuer, if it is one. Readers verify it. */
+  readonly issuer?: Uint8Array;
 }
 
 export interface VitalsDocument {

@@ -4,6 +4,7 @@
  */
 import { readCertificate } from "../../core/trust/certificate.ts";
 import { isNodeId, isTrustDomain } from "../../core/trust/fields.ts";
+import { ROOTS_MAX } from "../../core/trust/roots.ts";
 import type { NodeId } from "../../core/types.ts";
 import {
   base64Field,
@@ -16,8 +17,6 @@ import {
 import { KeySigner, SEED_BYTES } from "./signing.ts";
 
 const REMEDY = 'issue a new one with "grapevine ca issue"';
-/** Enough trusted authorities to replace them without interruption. */
-const ROOTS_MAX = 16;
 
 export interface Bundle {
   readonly trustDomain: string;

@@ -4,15 +4,12 @@ import { isLabel } from "../../core/names.ts";
 import {
   CERTIFICATE_SERVICES_MAX,
   type Certificate,
-  isServicePattern,
   issueCertificate,
-  RIGHTS,
-  type Right,
-  type Rights,
   readCertificate,
   rightsOf,
 } from "../../core/trust/certificate.ts";
 import { isPlace } from "../../core/trust/fields.ts";
+import { isServicePattern, RIGHTS, type Right, type Rights } from "../../core/trust/patterns.ts";
 import type { NodeId } from "../../core/types.ts";
 import { newSerial, openAuthority, readAuthorityId } from "./authority.ts";
 import { type Bundle, formatBundle, readBundle } from "./bundle.ts";

@@ -6,7 +6,7 @@ import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
 import { decodeFileText } from "../../core/file-text.ts";
-import type { Rights } from "../../core/trust/certificate.ts";
+import type { Rights } from "../../core/trust/patterns.ts";
 import type { RevocationList, RevokedCertificate } from "../../core/trust/revocations.ts";
 import type { NodeId } from "../../core/types.ts";
 import { message } from "./files.ts";

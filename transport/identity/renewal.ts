@@ -3,13 +3,9 @@
  * compromised, so only the authority's signature and the authority's own records count.
  */
 import { GrapevineError } from "../../core/errors.ts";
-import {
-  type Certificate,
-  type Right,
-  readCertificate,
-  rightsOf,
-} from "../../core/trust/certificate.ts";
+import { type Certificate, readCertificate, rightsOf } from "../../core/trust/certificate.ts";
 import { verifyEnvelope } from "../../core/trust/envelope.ts";
+import type { Right } from "../../core/trust/patterns.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import { readAuthorityId } from "./authority.ts";
 import { type IssuedCertificate, readIssued, readRevocationHistory } from "./ledger.ts";

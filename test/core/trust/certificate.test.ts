@@ -5,12 +5,12 @@ import {
   type CertificateFields,
   CLOCK_TOLERANCE_MS,
   checkCertificate,
-  isServicePattern,
   issueCertificate,
   mayOffer,
   readCertificate,
 } from "../../../core/trust/certificate.ts";
 import { ENVELOPE_KINDS, sealEnvelope } from "../../../core/trust/envelope.ts";
+import { isServicePattern } from "../../../core/trust/patterns.ts";
 import type { WallMillis } from "../../../core/types.ts";
 import { idOf as id, signerOf, realVerifier as verifier } from "./authorities.ts";
 
