@@ -6,6 +6,7 @@ import type { ActorStore, MessageRow, Operation } from "../../../../core/actors/
 import { MemoryStore } from "../../../../core/actors/store/memory-store.ts";
 import { decodeValue } from "../../../../core/actors/values.ts";
 import { GrapevineError } from "../../../../core/errors.ts";
+import { ACTIVATIONS_MAX } from "../../../../core/limits.ts";
 import { SeededRandom } from "../../../../core/random.ts";
 import type { Millis } from "../../../../core/types.ts";
 import { VirtualClock } from "../../../virtual-clock.ts";
@@ -22,6 +23,7 @@ export class World {
   readonly hosts: HostFixture[] = [];
   /** The requests of actors, without the scans. */
   readonly requests: Operation[] = [];
+  activationsMax = ACTIVATIONS_MAX;
   fateOf: (name: Operation) => Fate = () => "ok";
   /** Chooses the host for wake-ups and for calls with idempotency keys. */
   route: () => HostFixture = () => this.hosts.at(-1) as HostFixture;
@@ -55,6 +57,7 @@ export class World {
     const fixture = new HostFixture(definitions, {
       clock: this.clock,
       store: this.#store,
+      activationsMax: this.activationsMax,
       random: new SeededRandom(this.hosts.length + 1),
       later: (callback) => this.after(0, callback),
       call: (call) => this.route().host.deliver(call),
