@@ -28,6 +28,8 @@ const BENCHES: Readonly<Record<string, () => Promise<Bench>>> = {
   probes: () => import("./probes/bench.ts"),
   rpc: () => import("./rpc/bench.ts"),
   actors: () => import("./actors/bench.ts"),
+  durable: () => import("./durable/bench.ts"),
+  stored: () => import("./stored/bench.ts"),
   membership: () => import("./membership/bench.ts"),
   directory: () => import("./directory/bench.ts"),
   sim: () => import("./sim/bench.ts"),

@@ -1,6 +1,13 @@
 /** A PostgreSQL server of the test's own, on a free port of the loopback interface. */
 import { execFile, execFileSync } from "node:child_process";
-import { appendFileSync, chownSync, mkdtempSync, realpathSync, rmSync } from "node:fs";
+import {
+  appendFileSync,
+  chownSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+} from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -47,6 +54,11 @@ export class PostgresServer implements AsyncDisposable {
     appendFileSync(join(server.#data, "postgresql.conf"), settings);
     await server.start();
     return server;
+  }
+
+  /** Of the process whose children do the work. */
+  get pid(): number {
+    return Number.parseInt(readFileSync(join(this.#data, "postmaster.pid"), "utf8"), 10);
   }
 
   url(database = "postgres"): string {
