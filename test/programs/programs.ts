@@ -14,6 +14,7 @@ const PACKAGES = {
   prometheus: "prometheus",
   chromium: "chromium",
   postgres: "postgresql",
+  pgbouncer: "pgbouncer",
   psql: "postgresql-client",
   "redis-server": "redis-server",
   "redis-cli": "redis-tools",
