@@ -1,6 +1,7 @@
 /** The public API: actors, embedded nodes, and connections to the local agent. */
 
 export type { ActorReferences } from "./agent/actors/reference.ts";
+export { currentTraceparent } from "./agent/actors/scope.ts";
 export { type ActorConnection, type ConnectOptions, connect } from "./agent/client/connect.ts";
 export { createNode, type EmbeddedNode, type NodeOptions } from "./agent/embedded/create-node.ts";
 export type {

@@ -36,6 +36,14 @@ export function serviceKey(namespace: string, name: string): ServiceKey {
   return `${namespace}/${name}` as ServiceKey;
 }
 
+/** Marks the services of the directory that are actor types. */
+export const ACTOR_SERVICE_PREFIX = "actor--";
+
+/** `name` may have its namespace. */
+export function isActorService(name: string): boolean {
+  return name.startsWith(ACTOR_SERVICE_PREFIX, name.indexOf("/") + 1);
+}
+
 export interface MeshTarget {
   readonly service: ServiceKey;
   /** Set if the host name refers to a single instance. */

@@ -8,6 +8,7 @@ import type { AttemptRecord, DecisionRecord } from "./record.ts";
 
 /** A client that gives up earlier has lost interest; one that waited this long has timed out. */
 const PATIENCE_MS = 100;
+const ACTOR_METHOD = /^[A-Za-z_$][\w$]{0,127}$/;
 const GRPC_METHOD = /^\/[\w.]{1,128}\/\w{1,64}$/;
 
 /** The statuses of a request or of an attempt. Older agents do not report that of gRPC. */
@@ -52,4 +53,12 @@ export function statusText({ status, grpcStatus = null }: Statuses): string {
 export function grpcMethodOf({ grpcStatus, path }: DecisionRecord): string {
   if (grpcStatus === null || grpcStatus === UNIMPLEMENTED) return "";
   return GRPC_METHOD.test(path) ? path.slice(1) : "";
+}
+
+/** Of an actor call, or of an HTTP request to an actor; "" unless the method may exist. */
+export function actorMethodOf({ kind, method, path, status, error }: DecisionRecord): string {
+  if (error === "unknown_method" || error === "not_hosted") return "";
+  if (kind === "actor") return ACTOR_METHOD.test(method) ? method : "";
+  const last = path.slice(path.lastIndexOf("/") + 1);
+  return status !== 404 && error === null && ACTOR_METHOD.test(last) ? last : "";
 }

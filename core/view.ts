@@ -107,8 +107,19 @@ export interface ServiceView {
   readonly declaredPorts?: readonly number[];
 }
 
+/** Marks the hosts of an actor type that has methods for HTTP. */
+export const ACTOR_HTTP_TAG = "http";
+export const ACTOR_HTTP_PORT = 80;
+
+/** Whether the service has a name under .mesh: all do, except actor types without methods for HTTP. */
+export function hasMeshName({ protocol, instances }: ServiceView): boolean {
+  return protocol !== "actor" || instances.some(({ tags }) => tags[ACTOR_HTTP_TAG] !== undefined);
+}
+
 /** The ports at which the service can be called. */
-export function portsOf({ instances, declaredPorts = [] }: ServiceView): ReadonlySet<number> {
+export function portsOf(service: ServiceView): ReadonlySet<number> {
+  const { protocol, instances, declaredPorts = [] } = service;
+  if (protocol === "actor") return new Set(hasMeshName(service) ? [ACTOR_HTTP_PORT] : []);
   return new Set([...instances.flatMap(({ ports }) => ports), ...declaredPorts]);
 }
 

@@ -3,6 +3,7 @@
  * instances. It reads the newest view and the policies in force, and knows nothing else of the control loop:
  * an agent may run several of them, each in a thread of its own.
  */
+
 import { isHandoverMessage } from "../core/actors/handover/messages.ts";
 import { type Entrance, Gate } from "../core/inbound/gate.ts";
 import { type Counter, InboundPolicies } from "../core/inbound/inbound-policy.ts";
@@ -30,6 +31,7 @@ import type { LimitPortions } from "../policies/limits/thread-portions.ts";
 import { CompiledRouting } from "../policies/routes/routing.ts";
 import { createRoutingPolicies } from "../policies/routing.ts";
 import { SettingsTable } from "../policies/services/settings.ts";
+import { acceptActorRequests } from "./actor-entrance.ts";
 import type { NodeListener, NodeSettings } from "./contract.ts";
 import { InFlight } from "./in-flight.ts";
 import { inFlightOf, sharersOf } from "./limit-shares.ts";
@@ -49,7 +51,7 @@ export interface DataNodeOptions<Instance extends LocalInstance> {
   readonly findInstance: (service: ServiceKey, id: string) => Instance | undefined;
   readonly serve: (gate: Entrance<Instance>) => AcceptStream;
   readonly policies?: ((random: Random) => RoutingPolicies) | undefined;
-  /** Answers calls from peers. */
+  /** Answers calls from peers, and those that this node makes for HTTP requests to actors. */
   readonly onCall: OnCall;
   /** The certificate of a peer without a link to this data path, if another one has a link to it. */
   readonly certificateOf?: ((peer: NodeId) => Uint8Array | undefined) | undefined;
@@ -218,14 +220,16 @@ export class DataNode<Instance extends LocalInstance> {
     );
   }
 
-  #createRequests(
-    { settings, clock, random, flushSoon, view, listener: { onRecord } }: DataNodeOptions<Instance>,
-    acceptStream: AcceptStream,
-  ): Requests {
+  #createRequests(options: DataNodeOptions<Instance>, acceptStream: AcceptStream): Requests {
+    const { settings, clock, random, flushSoon, view, onCall } = options;
+    const { onRecord } = options.listener;
     const { self, egress, sampledShare = 1, namespace = DEFAULT_NAMESPACE } = settings;
     const loopback = new Loopback(self, flushSoon, acceptStream);
+    const gate = this.gate as Entrance<LocalInstance>;
+    const toActors = acceptActorRequests({ self, clock, view, gate, flushSoon, onCall });
     return new Requests({
       self,
+      actors: new Loopback(self, flushSoon, toActors),
       clock,
       random: random.fork("requests"),
       policies: this.routingPolicies,

@@ -1,5 +1,6 @@
 /** How the agents of a service share its limits: who takes part, and how much is in progress here. */
 
+import { isActorService } from "../core/actors/definition.ts";
 import type { NodeId, ServiceKey } from "../core/types.ts";
 import type { LocalInstance, MeshView } from "../core/view.ts";
 import type { Sharers } from "../policies/limits/portion.ts";
@@ -12,9 +13,13 @@ export function sharersOf(
   routing: Pick<CompiledRouting, "backendsOf" | "externalHosts">,
   { services, members }: MeshView,
 ): Sharers {
-  const served = [service, ...routing.backendsOf(service)];
-  // Every agent connects to a server outside the mesh directly.
-  const agents = served.some((key) => routing.externalHosts.get(key) !== undefined)
+  const backends = routing.backendsOf(service);
+  const served = [service, ...backends];
+  // Every agent connects to a server outside the mesh directly, and turns requests into actor calls.
+  const isEverywhere =
+    served.some((key) => routing.externalHosts.get(key) !== undefined) ||
+    backends.some(isActorService);
+  const agents = isEverywhere
     ? members.keys()
     : served.flatMap((key) => services.get(key)?.instances ?? []).map(({ agent }) => agent);
   const present = new Set<string>();

@@ -274,8 +274,12 @@ export class MeshNode<Instance extends LocalInstance> {
     return forgotten;
   }
 
-  /** Answers a call of a peer. */
+  /** Answers a call of a peer, or of this node on behalf of an HTTP request. */
   onCall(...[peer, payload, deadlineLeftMs, respond]: Parameters<OnCall>): void {
+    if (peer === this.#settings.self) {
+      this.actors.onHttpCall(payload, deadlineLeftMs, respond);
+      return;
+    }
     const isQuestion = this.#questions?.isQuestion(payload) === true;
     const questions = isQuestion ? this.#questions : undefined;
     const isAboutLimits = this.#exchange.isQuestion(payload);

@@ -1,4 +1,5 @@
 /** Answers the questions of people about a moment of the merged history. */
+import { actorHostRows, actorHostsOf, isTroubled } from "./actor-rules.ts";
 import { changesOf } from "./changes.ts";
 import type {
   Asked,
@@ -59,12 +60,14 @@ export class Answers {
     const heard = [...merged.parts()].filter(({ name }) => !dead.has(name));
     const parts = new Map(heard.map((part) => [part.name, part]));
     const breakers = [...parts.values()].flatMap(({ condition }) => condition?.breakers ?? []);
+    const actorHosts = actorHostsOf(parts);
+    const isListed = (key: string) => actorHosts.get(key)?.some(isTroubled) === true;
     this.#question = question;
     this.#until = until;
     this.#facts = {
       at: at ?? nowMs,
       surroundings,
-      services: judgeServices(surroundings, tally, at === undefined ? breakers : []),
+      services: judgeServices(surroundings, tally, at === undefined ? breakers : [], isListed),
       tally,
       parts,
       events: parts.get(surroundings.self)?.events ?? [],
@@ -115,11 +118,12 @@ export class Answers {
 
   /** Undefined if there is no such service. */
   service(key: string): ServiceDetail | undefined {
-    const { services, at } = this.#facts;
-    const service = services.find((each) => each.key === key);
+    const { services, at, surroundings, tally } = this.#facts;
+    const isMeant = (each: JudgedService) => each.key === key;
+    const service =
+      services.find(isMeant) ?? judgeServices(surroundings, tally, [], () => true).find(isMeant);
     if (service === undefined) return undefined;
     const sights = this.#sights(service);
-    const { tally } = this.#facts;
     const routed = [...tally.routedEdges()].filter(({ to }) => to === key);
     const edges = this.#edges([...tally.edges(), ...routed]);
     return {
@@ -133,6 +137,7 @@ export class Answers {
       callerAgents: [...new Set(sights.map(({ caller }) => caller))].sort(),
       sights,
       methods: tally.breakdowns.methodsOf(key, tally.seconds),
+      actorHosts: actorHostRows(key, this.#facts),
       policies: this.#question.policiesOf(key),
       findings: this.#findingsOf(key, service),
     };

@@ -42,6 +42,7 @@ export const RULES = [
   ...["no_instance", "unknown_service", "service_errors", "instance_errors", "slow_instance"],
   ...["failing_check", "conflict", "retries_exhausted", "refused_caller", "limit"],
   ...["injected_fault"],
+  ...["actor_store", "stuck_actor", "late_messages", "failing_messages"],
   ...["silent_node", "dead_node", "suspect_node", "unreachable_node", "views_differ"],
   ...["certificate", "starved_node", "unready_node", "revoked_node"],
 ] as const;
@@ -142,7 +143,24 @@ export interface Sight extends Signals {
   readonly breaker: BreakerState;
 }
 
-/** The calls of one gRPC method. */
+/** A process that hosts an actor type. Figures are of the last half minute, and null if they are not known. */
+export interface ActorHostRow {
+  readonly instance: string;
+  readonly agent: string;
+  readonly address: string;
+  readonly state: InstanceState;
+  readonly activations: number | null;
+  readonly stuck: number;
+  /** The median. */
+  readonly commitMs: number | null;
+  readonly conflicts: number;
+  /** The age of the oldest due message; null for a type without state. */
+  readonly dueMs: number | null;
+  /** The code of the error with which its store fails; "" if it works. */
+  readonly storeError: string;
+}
+
+/** The calls of one method of a gRPC service or an actor type. */
 export interface MethodRow {
   readonly method: string;
   readonly signals: Signals;
@@ -163,6 +181,8 @@ export interface ServiceDetail {
   readonly callerAgents: readonly string[];
   readonly sights: readonly Sight[];
   readonly methods: readonly MethodRow[];
+  /** Empty unless it is an actor type. */
+  readonly actorHosts: readonly ActorHostRow[];
   readonly policies: readonly { readonly name: string; readonly value: string }[];
   readonly findings: readonly Finding[];
 }

@@ -39,7 +39,8 @@ export function formatClock(unixMs: number, withMillis = false): string {
 /** "web" for "default/web"; other namespaces stay. */
 export function shortService(key: string): string {
   if (key.startsWith("outside:")) return key.slice("outside:".length);
-  return key.startsWith("default/") ? key.slice("default/".length) : key;
+  const name = key.startsWith("default/") ? key.slice("default/".length) : key;
+  return name.replace(/^([^/]*\/)?actor--/, "actor $1");
 }
 
 /** Ids are unique only within a service, so the service is added unless the id begins with it. */

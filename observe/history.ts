@@ -6,13 +6,19 @@
  */
 import { DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED } from "../core/grpc-codes.ts";
 import {
+  actorMethodOf,
   grpcMethodOf,
   hasFailed,
   hasInstanceFailed,
   isRejected,
   statusText,
 } from "../core/outcome.ts";
-import type { AttemptRecord, DecisionRecord } from "../core/record.ts";
+import {
+  type AttemptRecord,
+  type DecisionRecord,
+  HTTP_CALL_LISTENER,
+  PULL_LISTENER,
+} from "../core/record.ts";
 import { BucketWriter, COUNTER, COUNTERS, ROW_WIDTH } from "./bucket.ts";
 import { placeOf } from "./sketch.ts";
 
@@ -45,7 +51,7 @@ interface FlowDetails {
   /** The service that the caller addressed, and the rule of its route, if a route chose the destination. */
   readonly parent: string;
   readonly rule: string;
-  /** Of gRPC calls. */
+  /** Of calls of gRPC services and actors. */
   readonly method: string;
   /** Of requests that did not succeed: "503", "gRPC INTERNAL", or an error of the mesh. */
   readonly ending: string;
@@ -94,6 +100,8 @@ export class History {
   }
 
   onRecord(record: DecisionRecord, from: string): void {
+    // The request of such a call has a record of its own.
+    if (record.listener === HTTP_CALL_LISTENER) return;
     const to = record.destination === "mesh" ? servingService(record) : OUTSIDE + record.service;
     // Only a sample of actor calls has records, so their attempts would misrepresent the hosts.
     const attempts = record.kind === "actor" ? NO_ATTEMPTS : record.attempts;
@@ -108,7 +116,8 @@ export class History {
     const isUnknown = record.error === "unknown_service" || record.error === "not_hosted";
     const flow = this.#flowOf(from, to, "", "", details, isUnknown);
     countRequest(flow.row, record);
-    countLatency(flow.row, record.headMs ?? record.durationMs);
+    if (record.listener !== PULL_LISTENER)
+      countLatency(flow.row, record.headMs ?? record.durationMs);
     for (const attempt of attempts) {
       const { row } = this.#flowOf(from, to, attempt.instance, attempt.agentName, PLAIN, false);
       countAttempt(row, attempt, record);
@@ -116,8 +125,8 @@ export class History {
   }
 
   /** Counts successful actor calls that have no record. */
-  onUnrecorded(to: string, calls: number): void {
-    const { row } = this.#flowOf(CLIENTS, to, "", "", PLAIN, false);
+  onUnrecorded(to: string, method: string, calls: number): void {
+    const { row } = this.#flowOf(CLIENTS, to, "", "", { ...PLAIN, method }, false);
     row[COUNTER.requests] = (row[COUNTER.requests] as number) + calls;
   }
 
@@ -252,12 +261,13 @@ function isPlainSuccess({ outcome, status, grpcStatus }: DecisionRecord): boolea
 
 function detailsOf(record: DecisionRecord): FlowDetails {
   const { route, service, grpcStatus } = record;
-  if (route === null && grpcStatus === null && isPlainSuccess(record)) return PLAIN;
+  const isCall = record.kind === "actor" || record.attempts[0]?.reason === "actor";
+  if (route === null && grpcStatus === null && !isCall && isPlainSuccess(record)) return PLAIN;
   const isRouted = route !== null && route.backend !== null;
   return {
     parent: isRouted ? service : "",
     rule: isRouted ? (route.rule ?? "") : "",
-    method: grpcMethodOf(record),
+    method: isCall ? actorMethodOf(record) : grpcMethodOf(record),
     ending: endingOf(record),
   };
 }

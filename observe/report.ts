@@ -6,7 +6,7 @@
 import { decode, encode } from "../core/codec.ts";
 import { isBytes, isRecord } from "../core/trust/fields.ts";
 import type { ClosedBucket, NumberedFlow } from "./history.ts";
-import { count, listOf, oneOf, or, row, text } from "./tolerant-reader.ts";
+import { count, listOf, number, oneOf, or, orNull, row, text } from "./tolerant-reader.ts";
 
 /** In place of the version of an actor call. */
 const QUESTION_MARK = 0xd0;
@@ -62,6 +62,22 @@ export interface UnreachedAddress {
   readonly remedy: string;
 }
 
+/** A process that hosts an actor type. Counts are of the last half minute; the rest is as in its vitals. */
+export interface HostCondition {
+  readonly service: string;
+  readonly instance: string;
+  /** The median; null without commits. */
+  readonly commitMs: number | null;
+  readonly conflicts: number;
+  readonly failedMessages: number;
+  readonly failingSince: number;
+  readonly stuck: number;
+  readonly stuckSince: number;
+  readonly dueMs: number | null;
+  readonly storeError: string;
+  readonly storeFailingMs: number;
+}
+
 /** The current condition of an agent. */
 export interface Condition {
   readonly wallMs: number;
@@ -84,6 +100,8 @@ export interface Condition {
   readonly breakers: readonly BrokenInstance[];
   /** Attempts under way at the instances of other agents. */
   readonly waiting: readonly { readonly agent: string; readonly count: number }[];
+  /** Those with durable types, or in trouble. Absent from reports of earlier releases. */
+  readonly actorHosts?: readonly HostCondition[];
   /** Actors that are active here. */
   readonly activations: readonly {
     readonly service: string;
@@ -213,6 +231,19 @@ const unreached = row<UnreachedAddress>({ address: text, from: text, why: text, 
 const detour = row({ agent: text, ms: count });
 const waiting = row({ agent: text, count });
 const activations = row({ service: text, instance: text, count });
+const actorHost = row<HostCondition>({
+  service: text,
+  instance: text,
+  commitMs: orNull(number),
+  conflicts: or(count, 0),
+  failedMessages: or(count, 0),
+  failingSince: or(count, 0),
+  stuck: or(count, 0),
+  stuckSince: or(count, 0),
+  dueMs: orNull(count),
+  storeError: or(text, ""),
+  storeFailingMs: or(count, 0),
+});
 const flow = row<NumberedFlow>({
   id: count,
   from: text,
@@ -248,6 +279,7 @@ const readReport = row<AgentReport>({
   breakers: or(listOf(breaker, ROWS_MAX), []),
   waiting: or(listOf(waiting, ROWS_MAX), []),
   activations: or(listOf(activations, ROWS_MAX), []),
+  actorHosts: or(listOf(actorHost, ROWS_MAX), []),
   flows: listOf(flow, Number.POSITIVE_INFINITY),
   hasMoreFlows: (value) => value === true,
   events: or(listOf(event, EVENTS_MAX), []),

@@ -4,7 +4,7 @@
  * peer sends is checked here.
  */
 import { decode, encode } from "../core/codec.ts";
-import type { DecisionRecord } from "../core/record.ts";
+import { type DecisionRecord, PULL_LISTENER } from "../core/record.ts";
 import type { Recorded, Records } from "../core/records.ts";
 import { permits } from "../core/trust/certificate.ts";
 import { isBytes, isRecord, isText, isWhole } from "../core/trust/fields.ts";
@@ -68,7 +68,12 @@ export function findRequests(
   }
   const { service, isNotable, before, count } = question;
   const isMeant = (record: DecisionRecord) => {
-    if (record.kind !== "http" || record.startedWallMs >= before) return false;
+    if (
+      record.kind === "tcp" ||
+      record.listener === PULL_LISTENER ||
+      record.startedWallMs >= before
+    )
+      return false;
     const isAbout = service === record.service || service === servingService(record);
     return (service === "" || isAbout) && isShown(record);
   };
@@ -86,16 +91,25 @@ function findTrace(records: Records, id: string): Recorded[] {
 }
 
 function redact({ record, from }: Recorded): Reported {
-  const { path, candidates, preference } = record;
+  const { kind, path, candidates, preference } = record;
   const shown: DecisionRecord = {
     ...record,
-    path: path.replace(/[?#].*$/s, "").slice(0, 1_000),
+    // The path of an actor call is its key, which the messages of its errors name as well.
+    ...(kind === "actor" ? withoutMessages(record) : {}),
+    path: (kind === "actor" ? "" : path).replace(/[?#].*$/s, "").slice(0, 1_000),
     remote: "",
     key: null,
     candidates: candidates.slice(0, LIST_MAX),
     preference: preference.slice(0, LIST_MAX),
   };
   return { record: shown, from: from || CLIENTS };
+}
+
+function withoutMessages({ attempts }: DecisionRecord): Partial<DecisionRecord> {
+  return {
+    errorMessage: null,
+    attempts: attempts.map((each) => ({ ...each, errorMessage: null })),
+  };
 }
 
 /** As many as there is room for. */

@@ -154,6 +154,12 @@ function diagnose(service: JudgedService, facts: Facts): Pick<Finding, "reason" 
       remedy: "Correct the caller or the route; for the reason: grapevine explain --last 20",
     };
   }
+  if (isActorService(key)) {
+    return {
+      reason: `These are calls of ${callers}.`,
+      remedy: `Read the log of ${name} on ${first.agent}; for the errors, on a caller's host: grapevine explain --last 20`,
+    };
+  }
   if (failure === "idle_timeout") {
     return {
       reason: "Its responses do not begin within a minute.",

@@ -1,6 +1,4 @@
 /** The services of the mesh with their signals, and the instance or other service that causes their problems. */
-import { actorTypeOf, isActorService } from "../core/actors/definition.ts";
-import type { ServiceKey } from "../core/types.ts";
 import type { InstanceRow, Level, ServiceKind, Signals } from "./contract.ts";
 import { shortService } from "./format.ts";
 import { CLIENTS, OTHER, OUTSIDE } from "./history.ts";
@@ -58,14 +56,15 @@ export function judgeServices(
   { services }: Surroundings,
   tally: Tally,
   breakers: readonly BrokenInstance[],
+  isListed: (actorType: string) => boolean = () => false,
 ): JudgedService[] {
   const keys = new Set([...services.keys(), ...tally.addressed.keys()]);
   // An agent that cannot reach a node opens its breakers for all that is there.
   const cutOff = new Set([...tally.reaches.values()].filter(isCut).map(({ to }) => to));
   const judged = [...keys].flatMap((key): JudgedService[] => {
     const known = services.get(key);
-    // Actor types have a page of their own, and are listed here only while they are called.
-    if (known?.protocol === "actor" && !tally.services.has(key)) return [];
+    // Actor types have a page of their own, and are listed here only while they are called or in trouble.
+    if (known?.protocol === "actor" && !tally.services.has(key) && !isListed(key)) return [];
     const instances = known?.instances ?? [];
     const broken = breakers.filter(({ service, instance }) => {
       const node = instances.find(({ id }) => id === instance)?.agent ?? "";
@@ -112,7 +111,7 @@ function judgeService(
   const isOutside = key.startsWith(OUTSIDE) || key === OTHER;
   return {
     key,
-    name: isActorService(key) ? `actor ${actorTypeOf(key as ServiceKey)}` : shortService(key),
+    name: shortService(key),
     kind: isOutside ? "outside" : "service",
     protocol: protocol ?? "",
     level: passesOn !== null ? "warning" : own === "ok" ? worst : own,

@@ -189,6 +189,12 @@ interface Parent {
 
 /** The attempt at an instance of the calling service on the same agent that is nearest in time. */
 function parentOf(hop: Sighting, all: readonly Sighting[]): Parent | undefined {
+  // Nothing stands between an actor call and the span that it names.
+  if (hop.record.kind === "actor") {
+    const caller = all.find(({ record }) => record.id === hop.record.traceparent?.slice(36, 52));
+    const attempt = caller?.record.attempts.at(-1);
+    if (caller !== undefined && attempt !== undefined) return { hop: caller, attempt };
+  }
   if (hop.from === CLIENTS) return undefined;
   let nearest: Parent | undefined;
   let leastMs = Number.POSITIVE_INFINITY;
@@ -239,6 +245,9 @@ function explain(hops: readonly Sighting[]): string | null {
         ? `Its caller waited ${formatDuration(lostMs)} longer.`
         : "Its caller noticed nothing.";
     return `${where} failed (${how}), and ${second} answered instead. ${cost}`;
+  }
+  if (record.kind === "actor" && record.error === "handler_error") {
+    return `The error began at ${where}, where ${record.method} of ${shortService(record.service)} threw.`;
   }
   if (record.error !== null) {
     return `${shortService(record.service)} gave no answer: ${record.errorMessage ?? record.error}.`;

@@ -3,6 +3,7 @@
  * grapevine_findings all show this verdict. Each cause is reported once: a service that passes on another's
  * errors, or an instance on a dead node, is not blamed as well.
  */
+import { actorFindings, isExplainedByStore } from "./actor-rules.ts";
 import type { Finding, Level, Rule, Verdict } from "./contract.ts";
 import { blameDrill, drillFindings } from "./drill-rules.ts";
 import type { Facts } from "./facts.ts";
@@ -22,7 +23,7 @@ const HEADLINES: Readonly<Record<Level, string>> = {
 };
 const RULES = [
   ...[serviceFindings, instanceFindings, nodeFindings],
-  ...[reachFindings, refusalFindings, drillFindings],
+  ...[reachFindings, refusalFindings, drillFindings, actorFindings],
 ];
 
 /** Every finding on its own, the most urgent first. The verdict combines those that are alike. */
@@ -31,7 +32,9 @@ export function findAll(facts: Facts): readonly Finding[] {
   const byId = new Map(
     RULES.flatMap((findingsOf) => findingsOf(facts)).map((each) => [each.id, each]),
   );
-  return [...byId.values()]
+  const all = [...byId.values()];
+  return all
+    .filter((finding) => !isExplainedByStore(finding, all))
     .map((finding) => blameDrill(blameRoute(finding, facts), facts))
     .sort(compare);
 }

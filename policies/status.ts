@@ -3,15 +3,19 @@
  * and this agent's view of the mesh, so it is never stale.
  */
 
+import { httpMethodsOf } from "../core/actors/http/methods.ts";
+import { isActorService } from "../core/names.ts";
 import type { PolicyDocument } from "../core/policy.ts";
 import type { ServiceKey } from "../core/types.ts";
 import type { ServiceView } from "../core/view.ts";
+import { ACTOR_HTTP_PORT } from "../core/view.ts";
 import { BACKEND_TLS_KIND } from "./documents/backend-tls.ts";
 import { type Condition, dated } from "./documents/condition.ts";
 import { EXTERNAL_HOST_KIND } from "./documents/external-hosts.ts";
 import { attachmentOf, GATEWAY_GROUP } from "./documents/kinds.ts";
 import { groupedBy, type PolicyIndex } from "./documents/policy-index.ts";
 import { slipsOf } from "./documents/slips.ts";
+import { ACTOR_KIND } from "./documents/targets.ts";
 import { backendTlsStatus } from "./egress/backend-tls-status.ts";
 import { externalHostStatus } from "./egress/status.ts";
 import { attach, isGatewayRef, parentOf } from "./gateways/attachment.ts";
@@ -222,8 +226,17 @@ function resolved(
       return refuse("InvalidKind", `${kind} ${name} cannot receive requests; refer to a Service`);
     }
     if (resolve(ref) === undefined) {
-      const message = `no ReferenceGrant in ${namespace} permits Service ${name}`;
+      const message = `no ReferenceGrant in ${namespace} permits ${kind === ACTOR_KIND ? kind : "Service"} ${name}`;
       return refuse("RefNotPermitted", message);
+    }
+    if (isActorService(backend.service)) {
+      const type = facts.service?.(backend.service);
+      if (document.kind !== "HTTPRoute" || backend.port !== ACTOR_HTTP_PORT) {
+        return refuse("UnsupportedProtocol", `Actor ${name} only takes HTTP, on port 80`);
+      }
+      if (type !== undefined && httpMethodsOf(type).length > 0) continue;
+      const why = type === undefined ? "no program hosts it" : "its option http lists no methods";
+      return refuse("BackendNotFound", `Actor ${name} cannot receive requests: ${why}`);
     }
     if (facts.ports(backend.service) !== undefined) continue;
     const message = `no agent offers ${backend.service}, and no Service declares it`;

@@ -146,3 +146,24 @@ tests:
             exp_annotations:
               summary: 'default/stock fails 8% of its requests'
               description: 'grapevine status names the instance and the remedy'
+
+  - name: an actor type whose store fails
+    interval: 1m
+    input_series:
+      - { series: 'grapevine_actor_calls_total{service="a",outcome="rejected"}', values: 0+60x10 }
+      - { series: 'grapevine_actor_calls_total{service="a",outcome="store_full"}', values: 0+60x10 }
+      - { series: 'grapevine_actor_store_up{service="a"}', values: 0x10 }
+      - { series: 'grapevine_actor_stuck{service="a"}', values: 1x10 }
+      - { series: 'grapevine_actor_oldest_due_seconds{service="a"}', values: 0+60x10 }
+      - { series: 'grapevine_actor_calls_total{service="calm",outcome="rejected"}', values: 0+60x10 }
+      - { series: 'grapevine_actor_store_up{service="calm"}', values: 1x10 }
+      - { series: 'grapevine_actor_stuck{service="calm"}', values: 0x10 }
+      - { series: 'grapevine_actor_oldest_due_seconds{service="calm"}', values: 2x10 }
+    promql_expr_test:
+      - expr: count by (alertname, service) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - { labels: '{alertname="GrapevineActorCallsFailing",service="a"}', value: 1 }
+          - { labels: '{alertname="GrapevineActorStoreDown",service="a"}', value: 1 }
+          - { labels: '{alertname="GrapevineActorStuck",service="a"}', value: 1 }
+          - { labels: '{alertname="GrapevineActorMessagesLate",service="a"}', value: 1 }

@@ -49,6 +49,32 @@ groups:
         labels: { severity: inform }
         annotations:
           summary: 'an instance is far slower than the others of its service: grapevine status names it'
+      - alert: GrapevineActorCallsFailing
+        expr: |
+          sum by (service) (rate(grapevine_actor_calls_total{outcome!~"ok|rejected|canceled"}[5m]))
+            / (sum by (service) (rate(grapevine_actor_calls_total[5m])) > 0.2) > 0.05
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.service }} fails {{ $value | humanizePercentage }} of its calls'
+      - alert: GrapevineActorStoreDown
+        expr: min by (service) (grapevine_actor_store_up) == 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: 'the store of {{ $labels.service }} fails: grapevine status names the hosts'
+      - alert: GrapevineActorStuck
+        expr: max by (service) (grapevine_actor_stuck) > 0
+        for: 1m
+        labels: { severity: inform }
+        annotations:
+          summary: 'actors of {{ $labels.service }} are stuck: the log of their host names them'
+      - alert: GrapevineActorMessagesLate
+        expr: max by (service) (grapevine_actor_oldest_due_seconds) > 60
+        for: 1m
+        labels: { severity: inform }
+        annotations:
+          summary: 'messages for {{ $labels.service }} are late: see grapevine store messages'
       - alert: GrapevineNodeDead
         expr: max(grapevine_members{state="dead"}) > 0
         for: 1m

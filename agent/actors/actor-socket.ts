@@ -4,10 +4,11 @@
  * message costs a system call.
  *
  *     message: frames, each u32 length of the rest | u8 type | u32 id | body
- *     1 call       u32 milliseconds left | the call       4 host       {types, instance?, pid, eager, protocol?, storage?}
+ *     1 call       u32 milliseconds left | the call       4 host       {types, instance?, pid, eager, protocol?, storage?, http?, traces?}
  *     2 reply      the result                             5 withdraw   nothing
  *     3 error      {code, message, executed, saved, ...}  6 release    [type, key]
  *                                                         7 passivated [type, key]
+ *                                                         8 vitals     core/actors/vitals.ts
  *
  * Calls and their answers: core/actors/wire.ts. Other bodies are MessagePack.
  */
@@ -28,6 +29,8 @@ export const WORKLOAD_FIELD = "grapevine-workload";
 /** In the agent's answer: the ACTOR_PROTOCOL that it speaks, and whether it is in development mode. */
 export const PROTOCOL_FIELD = "grapevine-actor-protocol";
 export const DEV_FIELD = "grapevine-dev";
+/** In the agent's answer: it reads traces and vitals, and serves actors over HTTP. */
+export const TRACES_FIELD = "grapevine-actor-traces";
 /** Path in the local API. */
 export const ACTORS_PATH = "/v1/actors";
 
@@ -39,6 +42,7 @@ export const FRAME = {
   withdraw: 5,
   release: 6,
   passivated: 7,
+  vitals: 8,
 } as const;
 
 /** Pending calls of one end. */

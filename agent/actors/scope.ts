@@ -4,8 +4,10 @@
  * cheaper than a scope per turn. Code that is not awaited counts towards whichever turn runs at the
  * time.
  */
+
 import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import type { Serving, TurnScope } from "../../core/actors/activation.ts";
+import type { CallTrace } from "../../core/actors/call-trace.ts";
 
 const scopes = new AsyncLocalStorage<Serving>();
 
@@ -30,6 +32,21 @@ export function currentActor(): Serving | undefined {
 export function boundedDueAt(dueAt: number, origin: Serving | undefined): number {
   const served = origin?.serving;
   return served === undefined || served.oneWay ? dueAt : Math.min(dueAt, served.dueAt);
+}
+
+/** The trace of a nested call. */
+export function nestedTrace(origin: Serving | undefined): CallTrace | undefined {
+  const served = origin?.serving;
+  if (served?.trace === undefined) return undefined;
+  return { traceparent: served.trace.traceparent, from: served.target.service };
+}
+
+/**
+ * In an actor's method: the header `traceparent` for the requests that it sends. Undefined unless its
+ * call is part of a trace.
+ */
+export function currentTraceparent(): string | undefined {
+  return currentActor()?.serving?.trace?.traceparent;
 }
 
 /** Notes which actor, if any, made the call that has failed with this error. */

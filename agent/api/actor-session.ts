@@ -2,14 +2,17 @@
  * The session of one program at /v1/actors: routes its calls, and delivers calls to the actors it
  * hosts.
  */
+
 import type { Logger } from "pino";
 import type { WebSocket } from "ws";
 import type { Actors } from "../../core/actors/actors.ts";
 import type { ActorCall, CallTarget } from "../../core/actors/call.ts";
 import { actorTypeOf, parseActorType } from "../../core/actors/definition.ts";
-import { hostTags, type Storage } from "../../core/actors/host-tags.ts";
+import { hostTags, type Storage, TRACING_TAGS } from "../../core/actors/host-tags.ts";
 import type { ActorBackend, Hosting } from "../../core/actors/hostings.ts";
+import { checkHttpMethods, httpTags } from "../../core/actors/http/methods.ts";
 import { callPayload } from "../../core/actors/payload.ts";
+import { readVitals } from "../../core/actors/vitals.ts";
 import { ANSWER_NOT_OWNER, GRACE_MS } from "../../core/actors/wire.ts";
 import { encode } from "../../core/codec.ts";
 import { GrapevineError } from "../../core/errors.ts";
@@ -48,6 +51,7 @@ export class ActorSession implements ActorBackend, SocketListener {
   #isOver = false;
   /** The program speaks ACTOR_PROTOCOL. */
   #isCurrent = false;
+  #readsTraces = false;
   readonly report: SocketListener["report"];
 
   /** `workload`: the workload on whose behalf the program calls; "" if it names none. */
@@ -82,7 +86,7 @@ export class ActorSession implements ActorBackend, SocketListener {
       this.#options.actors.router.rehome(call, this);
       return;
     }
-    const payload = callPayload(call, now, this.#isCurrent);
+    const payload = callPayload(call, now, this.#isCurrent, false, this.#readsTraces);
     if (payload instanceof GrapevineError) {
       call.fail(payload);
       return;
@@ -142,6 +146,7 @@ export class ActorSession implements ActorBackend, SocketListener {
       for (const hosting of this.#hostings) this.#options.actors.hostings.retire(hosting);
       respond(undefined, encode(null));
     } else if (type === FRAME.passivated) this.#onPassivated(body);
+    else if (type === FRAME.vitals) this.#onVitals(body);
     else respond(new GrapevineError("unsupported", `unknown frame type ${type}`), undefined);
   }
 
@@ -170,6 +175,8 @@ export class ActorSession implements ActorBackend, SocketListener {
       eager: given,
       protocol,
       storage,
+      http,
+      traces,
     } = isRecord(body) ? body : {};
     const eager: readonly unknown[] = Array.isArray(given) ? given : [];
     if (!Array.isArray(types) || types.length > ACTOR_HOSTINGS_PER_AGENT_MAX) {
@@ -190,12 +197,17 @@ export class ActorSession implements ActorBackend, SocketListener {
     const address = typeof pid === "number" && Number.isSafeInteger(pid) ? `pid ${pid}` : "";
     const hostings: Hosting[] = [];
     this.#isCurrent = typeof protocol === "number";
+    this.#readsTraces = traces === true;
     // As over links, calls to earlier hosts end exactly at their deadline.
     this.#socket.graceMs = this.#isCurrent ? GRACE_MS.host : 0;
     try {
       for (const service of services) {
         const rebalance = eager.includes(actorTypeOf(service)) ? "eager" : "idle";
-        const tags = hostTags(this.#isCurrent, readStorage(storage, actorTypeOf(service)));
+        const tags = {
+          ...hostTags(this.#isCurrent, readStorage(storage, actorTypeOf(service))),
+          ...httpTags(readHttp(http, actorTypeOf(service))),
+          ...(this.#readsTraces ? TRACING_TAGS : {}),
+        };
         const choice = { service, id: instance, address, backend: this, rebalance, tags } as const;
         hostings.push(actors.hostings.add(choice));
       }
@@ -206,6 +218,14 @@ export class ActorSession implements ActorBackend, SocketListener {
     this.#hostings = hostings;
     log.info({ types, instance }, "actor host connected");
     return { instance };
+  }
+
+  #onVitals(body: unknown): void {
+    const [first] = this.#hostings;
+    const own = readVitals(body).filter(({ type }) =>
+      this.#hostings.some(({ service }) => service === parseActorType(type)),
+    );
+    if (first !== undefined) this.#options.actors.onVitals?.(first.entry.id, own);
   }
 
   #onPassivated(body: unknown): void {
@@ -251,4 +271,11 @@ function readStorage(storage: unknown, type: string): Storage | undefined {
     return { store, version: version as number };
   }
   throw new GrapevineError("invalid_argument", `the store or version of ${type} is malformed`);
+}
+
+/** `http` lists the types that have methods for HTTP, as [type, methods]. */
+function readHttp(http: unknown, type: string): readonly string[] {
+  const rows: readonly unknown[] = Array.isArray(http) ? http : [];
+  const row = rows.find((each): each is unknown[] => Array.isArray(each) && each[0] === type);
+  return row === undefined ? [] : checkHttpMethods(type, row[1]);
 }

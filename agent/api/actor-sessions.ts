@@ -12,6 +12,7 @@ import {
   DEV_FIELD,
   MESSAGE_BYTES_MAX,
   PROTOCOL_FIELD,
+  TRACES_FIELD,
   WORKLOAD_FIELD,
 } from "../actors/actor-socket.ts";
 import { ActorSession, type ActorSessionOptions } from "./actor-session.ts";
@@ -41,6 +42,7 @@ export class ActorSessions {
     this.#server.on("headers", (fields) => {
       fields.push(
         `${PROTOCOL_FIELD}: ${ACTOR_PROTOCOL}`,
+        `${TRACES_FIELD}: true`,
         `${DEV_FIELD}: ${options.isDev === true}`,
       );
     });

@@ -1,10 +1,12 @@
 /** Connects the running node to the queries that agents ask each other about the mesh. */
+
 import { readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
 import { isReported } from "../../observe/changes.ts";
 import type { ReportedEvent } from "../../observe/report.ts";
+import { ActorHosts } from "../observe/actor-hosts.ts";
 import type { Asker } from "../observe/ask.ts";
 import { CallerSearch } from "../observe/caller-search.ts";
 import { MeshWatch } from "../observe/mesh-watch.ts";
@@ -21,18 +23,21 @@ export interface Watching {
   readonly watch: MeshWatch;
   readonly requests: RequestSearch;
   readonly callers: CallerSearch;
+  readonly actorHosts: ActorHosts;
 }
 
 export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Watching {
   const { clock, events, observation, records, data } = parts;
   const { history, roster, delays, served } = observation;
-  observation.traffic.takeUnrecorded = () => node.actors.router.unrecorded.take();
+  observation.traffic.takeUnrecorded = () => node.actors.router.tally.take();
+  const actorHosts = new ActorHosts(node.actors, clock, parts.registry);
   const sources = {
     node,
     data,
     clock,
     startedMs: Math.round(performance.timeOrigin),
     delays,
+    actorHosts: () => actorHosts.conditions(),
     descriptors: descriptorReader(),
     reasons: () => readinessOf({ ...parts, node }, true).reasons,
     unreached: () => parts.planes.addressing.unreached(),
@@ -72,7 +77,7 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
         limitsOf: (key) => node.limits.policiesOf(key),
       }),
   });
-  return { watch, requests, callers };
+  return { watch, requests, callers, actorHosts };
 }
 
 function reportedAfter(events: EventBus, seq: number): ReportedEvent[] {

@@ -63,7 +63,10 @@ export class Upstreams {
 
   serve(gate: Entrance<LocalInstance>): AcceptStream {
     gate.watch({
-      onEnd: (attempt) => this.#served.add(attempt, this.#clock.now() - attempt.startedAt),
+      onEnd: (attempt) => {
+        if (attempt.registered.protocol === "actor") return;
+        this.#served.add(attempt, this.#clock.now() - attempt.startedAt);
+      },
     });
     const serving = new Dispatcher<LocalInstance, UpstreamTarget>({
       self: this.#self,

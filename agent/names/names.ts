@@ -25,6 +25,7 @@ import type { GrapevineError } from "../../core/errors.ts";
 import { isMeshHost, meshHostOf, parseMeshHost } from "../../core/names.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
+import { hasMeshName } from "../../core/view.ts";
 import { type HostPort, isBoundTo, parseHostPort } from "../../transport/addresses.ts";
 import { DnsServer } from "../../transport/dns/dns-server.ts";
 import { Forwarder } from "../../transport/dns/forwarder.ts";
@@ -151,8 +152,9 @@ export class Names {
     if (!this.#isOpen || this.#virtual === undefined || view.services === this.#services) return;
     this.#services = view.services;
     const names: string[] = [];
-    for (const { key: service, protocol } of view.services.values()) {
-      if (protocol !== "actor") names.push(meshHostOf({ service, instance: undefined }));
+    for (const service of view.services.values()) {
+      if (hasMeshName(service))
+        names.push(meshHostOf({ service: service.key, instance: undefined }));
     }
     this.#assign(names, view);
     await this.#virtual.ports.refresh();

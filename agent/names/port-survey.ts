@@ -98,7 +98,6 @@ export class PortSurvey {
 function offeredPorts(view: MeshView): Set<number> {
   const ports = new Set<number>();
   for (const service of view.services.values()) {
-    if (service.protocol === "actor") continue;
     for (const port of portsOf(service)) ports.add(port);
   }
   return ports;

@@ -11,7 +11,6 @@ const REMEDY = "make it listen only on 127.0.0.1, or stop it, then run `grapevin
 export function describeProblems(survey: PortSurvey, view: MeshView): readonly string[] {
   const names = new Map<string, string[]>();
   for (const service of view.services.values()) {
-    if (service.protocol === "actor") continue;
     for (const port of portsOf(service)) {
       const reason = reasonOf(port, service, survey, view);
       if (reason === undefined) continue;

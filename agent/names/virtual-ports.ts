@@ -8,6 +8,7 @@ import { isOffered } from "../../core/dns/zone.ts";
 import { type MeshTarget, parseMeshHost } from "../../core/names.ts";
 import type { ServiceProtocol } from "../../core/types.ts";
 import type { InstanceView, MeshView } from "../../core/view.ts";
+import { portsOf } from "../../core/view.ts";
 import { formatHostPort } from "../../transport/addresses.ts";
 import type { OpenServiceListener, ServiceListener } from "../listeners/service-listener.ts";
 import { Retry } from "../retry.ts";
@@ -169,7 +170,7 @@ export class VirtualPorts {
       const service =
         target.instance === undefined ? view().services.get(target.service) : undefined;
       const declared = service && {
-        ports: service.declaredPorts ?? [],
+        ports: service.protocol === "actor" ? [...portsOf(service)] : (service.declaredPorts ?? []),
         protocol: service.protocol,
       };
       for (const { ports, protocol } of [declared ?? [], instances].flat()) {

@@ -1,5 +1,6 @@
 /** This agent's record of its own traffic and of the mesh. */
 
+import { HTTP_CALL_LISTENER } from "../../core/record.ts";
 import type { Recorded } from "../../core/records.ts";
 import type { MeshView } from "../../core/view.ts";
 import { History } from "../../observe/history.ts";
@@ -43,7 +44,8 @@ export class Observation {
     this.served = new ServedRequests(createServedMetrics(registry));
     const countCall = createCallMetrics(registry);
     const onAttributed = (recorded: Recorded) => {
-      countCall(recorded);
+      // The request of such a call is counted already.
+      if (recorded.record.listener !== HTTP_CALL_LISTENER) countCall(recorded);
       if (this.exporter?.onRecord(recorded) === true) this.spread?.begin(recorded);
     };
     const hasProc = process.platform === "linux";

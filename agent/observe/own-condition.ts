@@ -5,7 +5,13 @@ import type { Millis } from "../../core/types.ts";
 import type { LocalInstance, MeshView } from "../../core/view.ts";
 import type { DataSnapshot } from "../../node/data-node.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
-import type { BrokenInstance, Condition, Doubt, UnreachedAddress } from "../../observe/report.ts";
+import type {
+  BrokenInstance,
+  Condition,
+  Doubt,
+  HostCondition,
+  UnreachedAddress,
+} from "../../observe/report.ts";
 import { nameOfMember } from "../../observe/surroundings.ts";
 import type { DescriptorUse } from "../telemetry/descriptors.ts";
 
@@ -41,6 +47,7 @@ export interface ConditionSources {
   readonly descriptors: (() => DescriptorUse) | undefined;
   /** Why the agent is not ready. */
   readonly reasons: () => readonly string[];
+  readonly actorHosts: () => readonly HostCondition[];
   readonly unreached: () => readonly UnreachedAddress[];
 }
 
@@ -78,6 +85,7 @@ export function ownCondition(sources: ConditionSources): Condition {
     detours: detoursOf(node, view),
     breakers,
     waiting: [...waiting].slice(0, ROWS_MAX).map(([agent, count]) => ({ agent, count })),
+    actorHosts: sources.actorHosts().slice(0, ROWS_MAX),
     activations: node.actors
       .activations()
       .slice(0, ROWS_MAX)

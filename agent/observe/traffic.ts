@@ -1,5 +1,6 @@
 /** Adds each finished request to this agent's history, under the service that sent it. */
 
+import type { UnrecordedCalls } from "../../core/actors/call-tally.ts";
 import { memoize } from "../../core/collections/memoize.ts";
 import type { Recorded } from "../../core/records.ts";
 import type { Clock, Timer } from "../../core/seams.ts";
@@ -27,7 +28,7 @@ interface Waiting {
 
 export class Traffic {
   /** Takes the counts of actor calls without a record; set once the node exists. */
-  takeUnrecorded: (() => Iterable<readonly [type: string, calls: number]>) | undefined;
+  takeUnrecorded: (() => Iterable<UnrecordedCalls>) | undefined;
   readonly #history: History;
   readonly #owners: SocketOwners | undefined;
   readonly #clock: Clock;
@@ -87,8 +88,8 @@ export class Traffic {
   /** Closes buckets in time, whether there are requests or not. */
   #tick(): void {
     this.#stopWaiting();
-    for (const [type, calls] of this.takeUnrecorded?.() ?? [])
-      this.#history.onUnrecorded(type, calls);
+    for (const { service, method, calls } of this.takeUnrecorded?.() ?? [])
+      this.#history.onUnrecorded(service, method, calls);
     const wall = this.#clock.wall();
     this.#history.advance(wall);
     const leftMs = BUCKET_MS - (wall % BUCKET_MS);

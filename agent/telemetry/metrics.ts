@@ -66,14 +66,14 @@ export class Histogram extends SeriesHandle {
     this.#bounds = bounds;
   }
 
-  observe(value: number): void {
+  observe(value: number, times = 1): void {
     const bounds = this.#bounds;
     let bucket = 0;
     while (bucket < bounds.length && value > (bounds[bucket] as number)) bucket += 1;
     const values = this.values();
     const sum = bounds.length + 1;
-    values[bucket] = (values[bucket] ?? 0) + 1;
-    values[sum] = (values[sum] ?? 0) + value;
+    values[bucket] = (values[bucket] ?? 0) + times;
+    values[sum] = (values[sum] ?? 0) + value * times;
   }
 }
 

@@ -4,12 +4,17 @@
  */
 import { GrapevineError, isRequestErrorCode } from "../errors.ts";
 import { PREFERENCE_RECORDED_MAX, RECORDED_TEXT_CHARS_MAX } from "../limits.ts";
-import type { AttemptRecord, CandidateRecord, DecisionRecord } from "../record.ts";
+import {
+  type AttemptRecord,
+  type CandidateRecord,
+  type DecisionRecord,
+  PULL_LISTENER,
+} from "../record.ts";
 import type { ServiceState, Target } from "../router/services.ts";
 import type { NodeId, WallMillis } from "../types.ts";
 import type { ActorCall, Hop } from "./call.ts";
 import { actorTypeOf } from "./definition.ts";
-import type { RemoteError } from "./remote-error.ts";
+import { isRejection, type RemoteError, statusOfThrown } from "./remote-error.ts";
 
 export interface ActorRecordFacts {
   readonly id: string;
@@ -28,26 +33,30 @@ export function actorRecord(
 ): DecisionRecord {
   const { target, method, startedAt, listener } = call;
   const { state, owner, now } = facts;
+  const parent = call.trace?.parent;
   const durationMs = Math.max(0, now - startedAt);
   const isOwn = error instanceof GrapevineError;
   const attempts = call.hops?.map((hop, at) => attemptOf(hop, at + 1, startedAt)) ?? [];
   if (attempts.length === 0 && owner?.instance.agent === facts.self && !isOwn) {
     attempts.push(localAttempt(owner, durationMs));
   }
+  const status = error === undefined ? 200 : isOwn ? error.status : statusOfThrown(error);
+  const last = attempts.at(-1);
+  if (last?.outcome === "answered") attempts[attempts.length - 1] = { ...last, status };
   const code = error === undefined ? null : isOwn ? codeOf(error) : "handler_error";
   return {
     id: facts.id,
     startedWallMs: (facts.wall - durationMs) as WallMillis,
     durationMs,
-    listener,
+    listener: call.isPull ? PULL_LISTENER : listener,
     remote: listener === "sdk" ? "this process" : "this host",
     caller: null,
-    claimedCaller: null,
+    claimedCaller: (parent && (parent.from || bounded(call.workload))) || null,
     kind: "actor",
     method,
     authority: actorTypeOf(target.service),
     path: `/${bounded(target.key)}`,
-    traceparent: null,
+    traceparent: parent?.traceparent ?? null,
     destination: "mesh",
     service: target.service,
     port: 0,
@@ -66,8 +75,13 @@ export function actorRecord(
     requestBytes: 0,
     responseBytes: 0,
     headMs: null,
-    outcome: error === undefined ? "answered" : code === "canceled" ? "canceled" : "failed",
-    status: error === undefined ? 200 : isOwn ? error.status : 500,
+    outcome:
+      error === undefined || isRejection(error)
+        ? "answered"
+        : code === "canceled"
+          ? "canceled"
+          : "failed",
+    status,
     grpcStatus: null,
     error: code,
     errorMessage: error === undefined ? null : bounded(error.message),

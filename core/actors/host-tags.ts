@@ -6,6 +6,7 @@ import { actorTypeOf } from "./definition.ts";
 import { ACTOR_PROTOCOL } from "./wire.ts";
 
 const PROTOCOL = "actor-protocol";
+const TRACES = "traces";
 const STORE = "store";
 const STATE_VERSION = "state-version";
 
@@ -23,6 +24,13 @@ export function hostTags(isCurrent: boolean, storage: Storage | undefined): Tags
   const tags: Record<string, string> = isCurrent ? { [PROTOCOL]: `${ACTOR_PROTOCOL}` } : {};
   if (storage === undefined) return tags;
   return { ...tags, [STORE]: storage.store, [STATE_VERSION]: `${storage.version}` };
+}
+
+/** Of a host whose agent and process both read the traces of calls. */
+export const TRACING_TAGS: Tags = { [TRACES]: "1" };
+
+export function readsTraces({ tags }: InstanceView): boolean {
+  return tags[TRACES] !== undefined;
 }
 
 export function speaksProtocol({ tags }: InstanceView): boolean {

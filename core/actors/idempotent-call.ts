@@ -2,8 +2,10 @@
  * A call with an idempotency key. Its receipt keeps it from taking effect twice, so it is repeated
  * until its deadline, even after a try whose outcome is unknown.
  */
+
 import { GrapevineError } from "../errors.ts";
 import type { CallTarget } from "./call.ts";
+import type { CallTrace } from "./call-trace.ts";
 import { PromiseCall } from "./promise-call.ts";
 import { RemoteError } from "./remote-error.ts";
 import { decodeValue, encodeValue } from "./values.ts";
@@ -24,6 +26,7 @@ export interface IdempotentCall {
   readonly args: readonly unknown[];
   readonly idempotencyKey: string;
   readonly dueAt: number;
+  readonly trace?: CallTrace | undefined;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: GrapevineError | RemoteError) => void;
 }
@@ -53,6 +56,7 @@ export function callIdempotently(
     const failed = (error: unknown) => onFailed(error as GrapevineError | RemoteError, pauseMs);
     current = new PromiseCall(target, method, args, false, dueAt, resolve, failed);
     current.idempotencyKey = request.idempotencyKey;
+    current.trace = request.trace;
     current.startedAt = caller.now();
     const refusal = current.copyArguments();
     if (refusal !== undefined) current.fail(refusal);

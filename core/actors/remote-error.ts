@@ -46,6 +46,16 @@ export function remoteError(thrown: unknown): RemoteError {
   );
 }
 
+/** A method rejects its call by throwing an error whose `code` is an HTTP status from 400 to 499. */
+export function isRejection(error: Error): boolean {
+  const code = error instanceof RemoteError ? error.code : undefined;
+  return typeof code === "number" && Number.isInteger(code) && code >= 400 && code < 500;
+}
+
+export function statusOfThrown(error: RemoteError): number {
+  return isRejection(error) ? (error.code as number) : 500;
+}
+
 export function encodeRemoteError({ name, message, code }: RemoteError): Uint8Array {
   return encode({ name, message, ...(code === undefined ? {} : { code }) });
 }

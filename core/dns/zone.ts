@@ -4,7 +4,7 @@
  * router, and is usually not reachable from here.
  */
 import { isMeshHost, MESH_DOMAIN, type MeshTarget, meshHostOf, parseMeshHost } from "../names.ts";
-import type { InstanceView, MeshView } from "../view.ts";
+import { hasMeshName, type InstanceView, type MeshView } from "../view.ts";
 import { type AddressBlock, reversedAddress, reverseZoneOf } from "./address-block.ts";
 import type { DnsResponse, Question, ResourceRecord, SoaData } from "./message.ts";
 
@@ -47,7 +47,8 @@ export function askedForAddress({ name, type }: Question, view: MeshView): MeshT
 /** Whether the service or instance is registered, healthy or not. */
 export function isOffered({ service, instance }: MeshTarget, view: MeshView): boolean {
   const found = view.services.get(service);
-  if (found === undefined || found.protocol === "actor") return false;
+  if (found === undefined || !hasMeshName(found)) return false;
+  if (found.protocol === "actor") return instance === undefined;
   return instance === undefined || found.instances.some(({ id }) => id === instance);
 }
 
@@ -106,7 +107,7 @@ function isNamespace(host: string, view: MeshView): boolean {
   const [namespace, ...rest] = host.split(".");
   if (rest.length !== 1) return false;
   for (const service of view.services.values()) {
-    if (service.namespace === namespace && service.protocol !== "actor") return true;
+    if (service.namespace === namespace && hasMeshName(service)) return true;
   }
   return false;
 }

@@ -59,7 +59,7 @@ export type ServeInMemory<Instance> = (
 
 /** Accepts the streams for all instances behind the gate. */
 export function acceptInMemory<Instance extends LocalInstance>(
-  gate: Entrance<Instance>,
+  gate: Pick<Entrance<Instance>, "find" | "callerOf" | "admit">,
   serve: ServeInMemory<Instance>,
 ): AcceptStream {
   return (stream, word, at, end) => {

@@ -4,6 +4,7 @@
  * of this one. Every request ends once: its caller is notified, unless it has given up, and one decision
  * record is published.
  */
+
 import { buffer, SCRATCH } from "../bytes/arena.ts";
 import {
   GrapevineError,
@@ -26,6 +27,7 @@ import {
 } from "../http2/grpc.ts";
 import { LASTING_CALL_MS, RESPONSE_HEAD_IDLE_MS, RESPONSE_HEAD_SLACK_MS } from "../limits.ts";
 import type { CarrierWaiter } from "../link/peer-record.ts";
+import { isActorService } from "../names.ts";
 import type { DecisionRecord, Draft } from "../record.ts";
 import type { Timer } from "../seams.ts";
 import type { Carrier } from "../stream/carrier.ts";
@@ -189,9 +191,18 @@ export class Request implements StreamEnd, CarrierWaiter {
     else {
       if (this.#deadlineAt !== undefined) this.#awaitDeadline(this.#deadlineAt);
       if (destination.kind === "outside") this.#startOutside(destination.host);
+      else if (this.#isForActors)
+        this.#launch(undefined, this.#owner.options.self, this.#startedAt);
       else this.#startInMesh();
     }
     return next;
+  }
+
+  /** The owner of the actor's key is found later, by the call. */
+  get #isForActors(): boolean {
+    const to = this.#routes.destination;
+    const { actors } = this.#owner.options;
+    return to.kind === "mesh" && isActorService(to.service) && !to.instance && actors !== undefined;
   }
 
   #awaitDeadline(when: Millis): void {
@@ -488,7 +499,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     return found instanceof GrapevineError ? this.#routes.explain(found) : found;
   }
 
-  /** Makes an attempt; without a choice it goes outside. */
+  /** Makes an attempt; without a choice it goes outside, or to an actor. */
   #launch(choice: CandidateChoice | undefined, agent: NodeId, now: Millis): void {
     const row = this.#attempts.add(choice, now - this.#startedAt);
     // Starting a hedge says nothing about the first attempt.
@@ -505,7 +516,10 @@ export class Request implements StreamEnd, CarrierWaiter {
       attempt.fault = fault;
       row.fault = fault.note;
     }
-    const carrier = fault?.carrier ?? this.#owner.options.carrierTo(agent, this);
+    const actors =
+      choice === undefined && this.#isForActors ? this.#owner.options.actors : undefined;
+    if (actors !== undefined) row.reason = "actor";
+    const carrier = actors ?? fault?.carrier ?? this.#owner.options.carrierTo(agent, this);
     if (carrier === undefined) this.#awaited = agent;
     else if (carrier instanceof GrapevineError) this.#onFailed(carrier);
     else this.#open(attempt, carrier);
@@ -531,7 +545,8 @@ export class Request implements StreamEnd, CarrierWaiter {
     const { remote, user } = this.#front;
     const { destination } = this.#routes;
     const hasDeadline = this.#deadlineAt !== undefined;
-    const place = destination.kind === "mesh" ? (target?.name ?? "") : destination.host;
+    const place =
+      destination.kind === "mesh" ? (target?.name ?? `${destination.service}/`) : destination.host;
     const isLeaving = destination.kind === "outside" || this.#external !== undefined;
     opening.idHigh = halfOfId(this.id, 0);
     opening.idLow = halfOfId(this.id, 8);

@@ -44,6 +44,8 @@ export interface RequestsOptions extends ChoiceOptions {
    * Returns the connection to a node, or why there is none. Undefined: `waiter` will be notified.
    */
   readonly carrierTo: (peer: NodeId, waiter: CarrierWaiter) => Carrier | GrapevineError | undefined;
+  /** Takes the requests for actor types. */
+  readonly actors?: Carrier;
   /** Returns the fault to inject into an attempt, if any. */
   readonly faultAt?: FaultAt;
   readonly stopWaiting: (peer: NodeId, waiter: CarrierWaiter) => void;

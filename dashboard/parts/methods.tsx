@@ -1,4 +1,4 @@
-/** The gRPC methods of a service, with the statuses of the calls that did not succeed. */
+/** The methods of a gRPC service or an actor type, with the statuses of the calls that did not succeed. */
 import type { MethodRow } from "../../observe/contract.ts";
 import { formatShare } from "../../observe/format.ts";
 import { Panel, Scroll, SignalCells } from "./basics.tsx";

@@ -62,7 +62,9 @@ export function Waterfall({ hops, chosen, linkOf }: WaterfallProps) {
         >
           <span class="name" style={{ paddingLeft: `${8 + hop.depth * 16}px` }}>
             <b>{shortService(hop.service)}</b>
-            <small>{hop.agent}</small>
+            <small>
+              {hop.record.kind === "actor" ? `${hop.method} · ${hop.agent}` : hop.agent}
+            </small>
           </span>
           <span
             class="lane"

@@ -1,4 +1,5 @@
 /** The nodes, their views of each other, and which hosts own the actors. */
+
 import { useState } from "preact/hooks";
 import type {
   ActorType,
@@ -10,6 +11,7 @@ import type {
 import { formatClock, formatDuration, listNames, plural } from "../../observe/format.ts";
 import { useAnswer } from "../answers.ts";
 import { Panel, Scroll, State } from "../parts/basics.tsx";
+import { linkTo } from "../place.ts";
 import type { ViewProps } from "./view-props.ts";
 
 const LEVELS: Readonly<Record<MemberState, Level>> = {
@@ -224,6 +226,8 @@ const RADIUS = 92;
 /** Each host owns a share of the keys: hashing has no arcs of its own. */
 function Actors({ type: { type, hosts } }: { readonly type: ActorType }) {
   const active = hosts.reduce((sum, { activations }) => sum + (activations ?? 0), 0);
+  const [name, namespace = "default"] = type.split("/").reverse();
+  const service = `${namespace}/actor--${name}`;
   let turn = 0;
   const arcs = hosts.map((host) => {
     const from = turn;
@@ -232,6 +236,9 @@ function Actors({ type: { type, hosts } }: { readonly type: ActorType }) {
   });
   return (
     <Panel title={`Actors: ${type}`} aside={plural(active, "active actor")} class="ring">
+      <p class="note">
+        <a href={linkTo(`service/${service}`, undefined)}>Methods, errors and store</a>
+      </p>
       <div class="split">
         <svg
           viewBox="-130 -118 260 236"

@@ -251,9 +251,11 @@ function Decision({ hop }: { readonly hop: Hop }) {
               {record.candidates.length === 0 && (
                 <tr>
                   <td class="quiet">
-                    {record.destination === "mesh"
-                      ? "None is known."
-                      : "None: the destination is outside the mesh."}
+                    {record.attempts[0]?.reason === "actor"
+                      ? "None: the request became the call below it."
+                      : record.destination === "mesh"
+                        ? "None is known."
+                        : "None: the destination is outside the mesh."}
                   </td>
                 </tr>
               )}

@@ -1,4 +1,5 @@
 /** One service: its signals, its instances as each caller sees them, its callers and its dependencies. */
+
 import type {
   Edge,
   InstanceRow,
@@ -15,6 +16,7 @@ import {
   shortService,
 } from "../../observe/format.ts";
 import { useAnswer } from "../answers.ts";
+import { ActorHosts } from "../parts/actor-hosts.tsx";
 import { Empty, levelOf, Notice, Panel, Scroll, SignalCells, State } from "../parts/basics.tsx";
 import { Chart, smooth } from "../parts/chart.tsx";
 import { Methods } from "../parts/methods.tsx";
@@ -61,7 +63,11 @@ export function Service({ service, ...shared }: ViewProps & { readonly service: 
       ))}
       <Charts detail={detail} {...shared} />
       {detail.methods.length > 0 && <Methods methods={detail.methods} />}
-      <Instances detail={detail} />
+      {detail.actorHosts.length > 0 ? (
+        <ActorHosts hosts={detail.actorHosts} />
+      ) : (
+        <Instances detail={detail} />
+      )}
       <div class="columns">
         <Neighbours detail={detail} at={shared.at} />
         <Panel title="Policies in force">

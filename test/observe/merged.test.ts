@@ -32,6 +32,21 @@ const CONDITION: Condition = {
   unreached: [{ address: "10.0.0.1:7947", from: "b", why: "no answer", remedy: "open the port" }],
   breakers: [{ service: "default/web", instance: "web-c", state: "open" }],
   waiting: [{ agent: "c", count: 2 }],
+  actorHosts: [
+    {
+      service: "default/actor--cart",
+      instance: "a",
+      commitMs: 1.5,
+      conflicts: 1,
+      failedMessages: 0,
+      failingSince: 0,
+      stuck: 0,
+      stuckSince: 0,
+      dueMs: 0,
+      storeError: "",
+      storeFailingMs: 0,
+    },
+  ],
   activations: [{ service: "actors/counter", instance: "a", count: 3 }],
 };
 

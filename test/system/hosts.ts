@@ -85,6 +85,12 @@ export class Hosts implements AsyncDisposable {
     return (await promisify(execFile)("ip", command).catch(() => ({ stdout: "" }))).stdout;
   }
 
+  /** Runs a command on a host, and returns its output. */
+  async run(host: string, ...command: readonly string[]): Promise<string> {
+    const within = ["netns", "exec", this.#network(host), ...command];
+    return (await promisify(execFile)("ip", within).catch(() => ({ stdout: "" }))).stdout;
+  }
+
   async calls(from: string, to: string, withinMs: number): Promise<void> {
     const call = () => this.curl(from, `http://${to}.mesh/`);
     await this.until(`${from} calls ${to}`, withinMs, call, (text) => text === "hello");

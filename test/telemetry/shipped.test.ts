@@ -1,10 +1,12 @@
 /** The alert rules and the Grafana dashboard that come with Grapevine. */
+
 import { spawnSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
+import { measureActorCalls, measureActorHosts } from "../../agent/telemetry/actor-metrics.ts";
 import { createMeshMetrics } from "../../agent/telemetry/mesh-metrics.ts";
 import { MetricsRegistry } from "../../agent/telemetry/metrics.ts";
 import { createProcessMetrics } from "../../agent/telemetry/process-metrics.ts";
@@ -36,6 +38,9 @@ function metricNames(): Set<string> {
   createRequestMetrics(registry);
   createCallMetrics(registry);
   createServedMetrics(registry);
+  const actors = { router: { tally: { flush() {} } }, activations: none } as never;
+  measureActorCalls(registry, actors);
+  measureActorHosts(registry, actors, none);
   createVerdictMetrics(registry, () => ({ findings: [] }) as never);
   return new Set([...registry.expose().matchAll(/^# TYPE (\S+)/gm)].map(([, name = ""]) => name));
 }

@@ -1,7 +1,9 @@
 /** A store in PostgreSQL, which any number of machines may share. */
+
 import { createHash } from "node:crypto";
 import {
   ABSENT,
+  BACKLOG_ROWS_MAX,
   type Commit,
   type Entry,
   type Input,
@@ -9,6 +11,7 @@ import {
   notReceiving,
   type Operation,
   type Output,
+  REST_MS_MAX,
   STORE_FORMAT,
   type StoreDescription,
 } from "../../core/actors/store/contract.ts";
@@ -245,8 +248,20 @@ function listsOf(
   };
 }
 
+const OLDEST_DUE = `SELECT (
+  SELECT c.now_ms - min(greatest(m.due_at_ms, m.sent_at_ms)) FROM (
+    SELECT t.due_at_ms, t.sent_at_ms FROM grapevine.messages t
+    WHERE t.type = w.type AND t.wake_at_ms <= c.now_ms + ${REST_MS_MAX}
+    ORDER BY t.wake_at_ms LIMIT ${BACKLOG_ROWS_MAX}) m WHERE m.due_at_ms <= c.now_ms) AS age
+  FROM unnest($1::text[]) WITH ORDINALITY w(type, ord),
+    (SELECT floor(extract(epoch FROM now()) * 1000)::int8 AS now_ms) c ORDER BY w.ord`;
+
 function operatorOperations(connection: PostgresConnection) {
   return {
+    async oldestDue(types) {
+      const rows = await connection.query(OLDEST_DUE, [binaryArray("text", types)]);
+      return rows.map(({ age }) => Math.max(0, Number(age ?? 0)));
+    },
     async describe() {
       const [row] = await connection.query("SELECT * FROM grapevine.store");
       if (row === undefined)

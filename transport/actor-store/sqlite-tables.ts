@@ -1,9 +1,11 @@
 /** The operations of a store on an SQLite file. They block, and so usually run in a thread. */
+
 import type { StatementSync } from "node:sqlite";
 import { crc32 } from "node:zlib";
 import {
   ABSENT,
   type ActorId,
+  BACKLOG_ROWS_MAX,
   type Commit,
   type EntryRange,
   INBOX_PAGE,
@@ -15,6 +17,7 @@ import {
   type Operation,
   type Output,
   type PageQuery,
+  REST_MS_MAX,
   RETENTION_MS,
   type StoreDescription,
   type StoreOperations,
@@ -45,7 +48,13 @@ const WRITING: ReadonlySet<Operation> = new Set([
   "setStatus",
   "receive",
 ]);
-const IN_ANY_STATUS: ReadonlySet<Operation> = new Set(["describe", "setStatus", "page", "receive"]);
+const IN_ANY_STATUS: ReadonlySet<Operation> = new Set([
+  "oldestDue",
+  "describe",
+  "setStatus",
+  "page",
+  "receive",
+]);
 
 export class SqliteTables implements StoreOperations {
   readonly #path: string;
@@ -185,6 +194,17 @@ export class SqliteTables implements StoreOperations {
       })),
     );
     return [...new Map(actors.map((actor) => [nameOf(actor), actor])).values()];
+  }
+
+  oldestDue(types: readonly string[]) {
+    const nowMs = Date.now();
+    const sql = `SELECT min(max(due_at_ms, sent_at_ms)) AS since FROM (
+      SELECT due_at_ms, sent_at_ms FROM messages WHERE type = ? AND wake_at_ms <= ?
+      ORDER BY wake_at_ms LIMIT ${BACKLOG_ROWS_MAX}) WHERE due_at_ms <= ?`;
+    return types.map((type) => {
+      const since = this.#get(sql, type, nowMs + REST_MS_MAX, nowMs)?.["since"] ?? nowMs;
+      return Math.max(0, nowMs - Number(since));
+    });
   }
 
   sweep(limit: number) {

@@ -50,6 +50,7 @@ export function errorTypeOf({ status, grpcStatus, error }: Ending): string | und
 }
 
 export function describeCall(record: DecisionRecord, ending: Ending, settings: TraceExport): Call {
+  if (record.kind === "actor") return describeActorCall(record, ending);
   const { method, authority } = record;
   const path = pathOf(record.path);
   const service = serviceOf(record.service);
@@ -73,6 +74,24 @@ export function describeCall(record: DecisionRecord, ending: Ending, settings: T
     name: record.error === "unknown_service" ? verb : `${verb} ${service.name}`,
     attributes,
   };
+}
+
+/** Without the key, which is often a user's name. */
+function describeActorCall(
+  { authority, method, service, error }: DecisionRecord,
+  ending: Ending,
+): Call {
+  const name =
+    error === "unknown_method" || error === "not_hosted" ? OTHER : `${authority}/${method}`;
+  const errorType = errorTypeOf(ending);
+  const attributes = [
+    attribute("rpc.system.name", "grapevine"),
+    attribute("rpc.method", name),
+    ...(errorType === undefined ? [] : [attribute("error.type", errorType)]),
+    ...(name === OTHER ? [attribute("rpc.method_original", `${authority}/${method}`)] : []),
+    ...serviceOf(service).attributes,
+  ];
+  return { name: name === OTHER ? "actor" : name, attributes };
 }
 
 function describeGrpc(path: string, { grpcStatus }: Ending, settings: TraceExport): Call {

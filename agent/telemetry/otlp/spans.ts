@@ -101,7 +101,8 @@ function spanOf({ record, attempt }: SpanSource, settings: TraceExport): Span {
     endTimeUnixNano: nanos(startedWallMs + (attempt?.endMs ?? durationMs)),
     attributes: limited(attributes, settings.limits),
     droppedAttributesCount: droppedOf(attributes, settings.limits),
-    status: statusOf(ending),
+    // The errors of actors name their keys.
+    status: statusOf(record.kind === "actor" ? { ...ending, errorMessage: null } : ending),
   };
 }
 

@@ -330,6 +330,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
   #postpone(turn: MessageTurn, cause: GrapevineError | RemoteError, transaction: Transaction) {
     const { postponement, problem } = failureOf(turn.message, cause);
     transaction.postpone(postponement);
+    this.#runtime.watch.onMessageFailed(this.#actor.type);
     this.owner.report(problem);
   }
 
@@ -374,6 +375,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
   /** What is in memory can no longer be trusted. Waiting calls go to the next activation. */
   #giveUp(turn: Turn, error: GrapevineError): void {
     this.#transaction = undefined;
+    if (error.short === "state_conflict") this.#runtime.watch.onConflict(this.#actor.type);
     // Messages stay in the store and are tried again, so their conflicts are routine.
     const isRoutine = error.short === "state_conflict" && ("message" in turn || "method" in turn);
     if (this.#held.length === 0 && !isRoutine) this.owner.report(error);

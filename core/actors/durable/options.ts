@@ -2,7 +2,7 @@
 import type { Durability, DurableOptions } from "./api.ts";
 import { checkFields, invalid } from "./arguments.ts";
 
-const COMMON = ["mailbox", "idleMs", "rebalance", "stuckMs"];
+const COMMON = ["mailbox", "idleMs", "rebalance", "stuckMs", "http"];
 const DURABLE = ["version", "migrate", "batch", "staleReads"] as const;
 const VERSION_MAX = 2 ** 31 - 1;
 

@@ -3,6 +3,7 @@
  * messages. There is no scheduler: each host takes due rows of its types, and wakes their receivers
  * through the router, wherever they run.
  */
+
 import { GrapevineError } from "../../errors.ts";
 import { ACTOR_CALL_TIMEOUT_MS } from "../../limits.ts";
 import type { Clock, Random, Timer } from "../../seams.ts";
@@ -13,8 +14,10 @@ import { type AnyActorDefinition, parseActorType } from "../definition.ts";
 import { PromiseCall } from "../promise-call.ts";
 import { Batches } from "../store/batches.ts";
 import { type ActorId, type ActorStore, nameOf, type Token } from "../store/contract.ts";
+import type { Vitals } from "../vitals.ts";
 import { DurableActivation } from "./activation.ts";
 import type { AnyDurableDefinition } from "./api.ts";
+import { StoreWatch } from "./store-watch.ts";
 
 /** What a process must provide to host durable types. */
 export interface DurableSeams {
@@ -50,6 +53,7 @@ interface Failures {
 
 export class DurableRuntime {
   readonly batches: Batches;
+  readonly watch: StoreWatch;
   readonly identity: string;
   readonly defer: DurableSeams["defer"];
   readonly #options: DurableRuntimeOptions;
@@ -62,14 +66,19 @@ export class DurableRuntime {
   #sweepAt = 0;
 
   constructor(options: DurableRuntimeOptions) {
-    this.#options = options;
+    this.watch = new StoreWatch(options.store, options.clock);
+    this.#options = { ...options, store: this.watch };
     this.identity = options.store.identity;
     this.defer = options.defer;
-    this.batches = new Batches(options.store, options.later);
+    this.batches = new Batches(this.watch, options.later);
   }
 
   addType(type: string): void {
     this.#types.push(type);
+  }
+
+  takeVitals(): readonly Vitals[] {
+    return this.#isPaused ? [] : this.watch.takeVitals(this.#types);
   }
 
   /** Returns undefined unless the type is durable. */

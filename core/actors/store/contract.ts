@@ -20,6 +20,10 @@ export const WAKE_DELAY_MS = 1_000;
 /** `inboxes` returns up to this many messages, and as many reminders and retries. */
 export const INBOX_PAGE = 64;
 
+export const BACKLOG_ROWS_MAX = 10_000;
+/** No due message rests longer than this after `takeDue`, so the index of wake-up times finds them all. */
+export const REST_MS_MAX = 5_000;
+
 export interface ActorId {
   /** "cart", or "shop/cart" outside the default namespace. */
   readonly type: string;
@@ -186,7 +190,7 @@ export interface StoreDescription {
   readonly counterpart: string;
 }
 
-/** Unless the store is active, all but the last four throw `store_sealed`. */
+/** Unless the store is active, all but the last five throw `store_sealed`. */
 export interface StoreOperations {
   load(actors: readonly ActorId[]): StoredActor[];
   tokens(actors: readonly ActorId[]): Token[];
@@ -207,6 +211,8 @@ export interface StoreOperations {
   erase(actor: ActorId & { readonly token: Token }): null;
   /** Makes a failed message, or with null all parked ones, due at once. Returns their number. */
   retry(id: number | null): number;
+  /** For each type, the age in milliseconds of its oldest due message, or 0. It may look at only BACKLOG_ROWS_MAX. */
+  oldestDue(types: readonly string[]): number[];
   describe(nothing: null): StoreDescription;
   /** Waits for commits under way. Returns false, and changes nothing, unless the status is `from`. */
   setStatus(change: {

@@ -206,6 +206,16 @@ class MemoryTables implements StoreOperations {
     ];
   }
 
+  oldestDue(types: readonly string[]) {
+    const nowMs = this.#clock.wall();
+    const due = this.#messages.all().filter(({ dueAtMs }) => dueAtMs !== null && dueAtMs <= nowMs);
+    return types.map((type) =>
+      due
+        .filter((row) => row.type === type)
+        .reduce((age, row) => Math.max(age, nowMs - Math.max(row.dueAtMs ?? 0, row.sentAtMs)), 0),
+    );
+  }
+
   sweep(limit: number) {
     const nowMs = this.#begin();
     const isExpired = (row: ActorRow | ReceiptRow) => (row.expiresAtMs ?? Infinity) <= nowMs;

@@ -302,6 +302,22 @@ function testReminders(open: Open): void {
 }
 
 function testErasure(open: Open): void {
+  it("tells the age of the oldest due message of each type", async () => {
+    const store = await open();
+    const ages = () => store.run("oldestDue", ["other", ADA.type]);
+    const later = messageTo("ada", "m", { name: "later", afterMs: HOUR_MS });
+    await store.commit(commitOf("ada", ABSENT, 1, { sent: [later] }));
+    expect(await ages()).toEqual([0, 0]);
+    const overdue = { ...(await store.all("messages"))[0], id: 7, name: "overdue" } as MessageRow;
+    const sentAtMs = overdue.sentAtMs - 2 * HOUR_MS;
+    await store.run("setStatus", { from: "active", to: "receiving", counterpart: "x" });
+    const rows = [{ ...overdue, sentAtMs, dueAtMs: sentAtMs + HOUR_MS }];
+    await store.run("receive", { table: "messages", rows });
+    await store.run("setStatus", { from: "receiving", to: "active", counterpart: "x" });
+    await store.run("takeDue", { types: [ADA.type], limit: 2, restMs: 2_000 });
+    expect((await ages()).map((ageMs) => Math.round(ageMs / HOUR_MS))).toEqual([0, 1]);
+  });
+
   it("erases one actor, and refuses the commits that were under way", async () => {
     const store = await open();
     const full = (key: string) =>
