@@ -45,6 +45,7 @@ export const RULES = [
   ...["actor_store", "stuck_actor", "late_messages", "failing_messages"],
   ...["silent_node", "dead_node", "suspect_node", "unreachable_node", "views_differ"],
   ...["certificate", "starved_node", "unready_node", "revoked_node"],
+  ...["no_issuer", "renewal", "forging_node"],
 ] as const;
 export type Rule = (typeof RULES)[number];
 

@@ -10,6 +10,8 @@ import type { Tally } from "./tally.ts";
 export interface Validity {
   readonly notBefore: number;
   readonly notAfter: number;
+  /** Set if an issuer has signed the certificate. */
+  readonly delegation?: object | undefined;
 }
 
 /** A fault that an operator has injected. */

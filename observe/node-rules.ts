@@ -147,7 +147,10 @@ function expiring(
       : `The certificate of ${name} expires in ${formatDuration(leftMs)}`,
     brief: isOver ? `${name}: certificate expired` : `${name}: certificate expires`,
     reason: isOver ? "All other nodes refuse it." : "After that all other nodes refuse it.",
-    remedy: `grapevine ca issue --renew ${name}.id, then on ${name}: grapevine reload`,
+    remedy:
+      validity.delegation === undefined
+        ? `grapevine ca renew --name ${name} -o ${name}.crt, then on any agent: grapevine identity install ${name}.crt`
+        : `Start an issuer; once it has expired, ${name} also needs a valid --invite`,
   };
 }
 

@@ -78,6 +78,15 @@ export interface HostCondition {
   readonly storeFailingMs: number;
 }
 
+export interface TrustCondition {
+  /** Why the agent cannot renew, use or store a certificate; "" if all is well. */
+  readonly problem: string;
+  /** The number of live issuers that it knows. */
+  readonly issuers: number;
+  /** Members that it has muted recently, and how many bad signatures they have sent. */
+  readonly forgers: readonly { readonly agent: string; readonly count: number }[];
+}
+
 /** The current condition of an agent. */
 export interface Condition {
   readonly wallMs: number;
@@ -92,6 +101,8 @@ export interface Condition {
   readonly unready: string;
   /** Absent from reports of earlier releases. */
   readonly unreached?: readonly UnreachedAddress[];
+  /** Absent or null in reports of earlier releases. */
+  readonly trust?: TrustCondition | null;
   /** Members that it does not consider alive. */
   readonly doubts: readonly Doubt[];
   /** Members that only others reach, and for how long. */
@@ -274,6 +285,13 @@ const readReport = row<AgentReport>({
   descriptorsMax: or(count, 0),
   unready: or(text, ""),
   unreached: or(listOf(unreached, ROWS_MAX), []),
+  trust: orNull(
+    row<TrustCondition>({
+      problem: or(text, ""),
+      issuers: count,
+      forgers: or(listOf(waiting, ROWS_MAX), []),
+    }),
+  ),
   doubts: or(listOf(doubt, ROWS_MAX), []),
   detours: or(listOf(detour, ROWS_MAX), []),
   breakers: or(listOf(breaker, ROWS_MAX), []),

@@ -15,6 +15,7 @@ import { reachFindings } from "./reach-rules.ts";
 import { blameRoute } from "./route-rules.ts";
 import { refusalFindings, serviceFindings } from "./service-rules.ts";
 import { levelOf } from "./services.ts";
+import { trustFindings } from "./trust-rules.ts";
 
 const HEADLINES: Readonly<Record<Level, string>> = {
   ok: "The mesh is healthy",
@@ -22,7 +23,7 @@ const HEADLINES: Readonly<Record<Level, string>> = {
   critical: "The mesh is failing",
 };
 const RULES = [
-  ...[serviceFindings, instanceFindings, nodeFindings],
+  ...[serviceFindings, instanceFindings, nodeFindings, trustFindings],
   ...[reachFindings, refusalFindings, drillFindings, actorFindings],
 ];
 
@@ -73,6 +74,7 @@ const TOGETHER: Readonly<Partial<Record<Rule, string>>> = {
   unready_node: "nodes are not ready",
   unreachable_node: "nodes cannot be reached from everywhere",
   certificate: "certificates expire soon, or have expired",
+  renewal: "nodes cannot renew their certificates",
   failing_check: "instances fail their health check",
   slow_instance: "instances are slow",
   instance_errors: "instances fail their requests",

@@ -9,6 +9,7 @@ import type { Millis, NodeId, ServiceKey, WallMillis } from "../../core/types.ts
 import type { InstanceView, MeshView } from "../../core/view.ts";
 import type { UnreachedAddress } from "../../observe/report.ts";
 import type { DataLoop } from "../../transport/loop/data-loop.ts";
+import type { IdentityAdministration, TrustStatus } from "../identity/administration.ts";
 import type { WorkloadAccounts } from "../identity/workloads.ts";
 import type { Forward } from "../listeners/service-listener.ts";
 import type { CallerSearch } from "../observe/caller-search.ts";
@@ -51,6 +52,8 @@ export interface NodeStatus {
   };
   /** HOST:PORT at which this agent tells its peers to reach it. */
   readonly advertised?: { readonly bind: string; readonly link: string };
+  /** Absent in earlier releases. */
+  readonly trust?: TrustStatus;
   /** Those of the two that its peers have dialled in vain. */
   readonly unreached?: readonly UnreachedAddress[];
   /**
@@ -137,6 +140,7 @@ export interface LocalNode {
   /** Puts a place back into service. Idempotent. */
   endMaintenance(place: OutOfService): Promise<void>;
 
+  readonly identity: Pick<IdentityAdministration, "request" | "export" | "install">;
   readonly workloads: WorkloadAccounts;
   /** Who has called the services of a namespace, on all agents. */
   readonly callers: Pick<CallerSearch, "list">;

@@ -7,6 +7,7 @@ import { parseHostPort } from "../../transport/addresses.ts";
 import { closest } from "../registrations/closest.ts";
 import { notALabel, readRegistration } from "../registrations/schema.ts";
 import { FORWARD_ROUTES } from "./forward-routes.ts";
+import { IDENTITY_ROUTES } from "./identity-routes.ts";
 import { MAINTENANCE_ROUTES } from "./maintenance-routes.ts";
 import { MESH_ROUTES } from "./mesh-routes.ts";
 import type { LocalNode } from "./node.ts";
@@ -52,6 +53,7 @@ const ROUTES: readonly Route[] = [
   ...FORWARD_ROUTES,
   ...MAINTENANCE_ROUTES,
   ...WORKLOAD_ROUTES,
+  ...IDENTITY_ROUTES,
   ...POLICY_ROUTES,
   ...MESH_ROUTES,
 ];

@@ -53,7 +53,12 @@ export interface AgentConfig {
   readonly region: string | undefined;
   readonly labels: Readonly<Record<string, string>>;
   readonly cluster: string;
-  readonly trust: { readonly kind: "identity"; readonly file: string } | { readonly kind: "dev" };
+  /** Without a file, the key and the certificate are in the data directory. */
+  readonly trust:
+    | { readonly kind: "identity"; readonly file: string | undefined }
+    | { readonly kind: "dev" };
+  /** An invite, which is secret, or the path of one. */
+  readonly invite: string | undefined;
   readonly egress: Egress;
   /** NAME, *.DOMAIN or *, in lower case. */
   readonly allowedHosts: readonly string[];

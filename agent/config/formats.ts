@@ -4,6 +4,7 @@
  */
 import { DATA_THREADS_MAX } from "../../core/limits.ts";
 import { LABEL } from "../../core/names.ts";
+import { isInviteText } from "../../transport/identity/invite-form.ts";
 import {
   DURATION,
   oneOf,
@@ -71,6 +72,9 @@ export const NETWORK = format(
 export const DNS_LABEL = format("DNS label", LABEL, readLabel);
 export const SHORT_NAME = format("name", WORD, readWord);
 export const FILE_PATH = format("path", /./, readPath);
+export const PATH_OR_INVITE = format("path, or the invite itself", /./, (text) =>
+  isInviteText(text) ? text : readPath(text),
+);
 export const TIME_SPAN = format("duration", DURATION, readDuration);
 export const THREAD_COUNT: Format<number | "auto"> = {
   type: `\`auto\` or number from 0 to ${DATA_THREADS_MAX}`,

@@ -3,6 +3,7 @@
  * into the configuration of an agent. All errors are reported at once, each with its flag, variable
  * or line.
  */
+import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { isAbsolute, join, resolve } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
@@ -15,8 +16,9 @@ import {
   isLoopback,
   parseHostPort,
 } from "../../transport/addresses.ts";
+import { isInviteText } from "../../transport/identity/invite-form.ts";
 import { type AgentConfig, CLUSTER_DEFAULT, type ListenAddress } from "./config.ts";
-import { FILE_PATH } from "./formats.ts";
+import { FILE_PATH, PATH_OR_INVITE } from "./formats.ts";
 import { type FlagValues, fromFlags, fromVariables, type Given } from "./given.ts";
 import { readOtlp } from "./otlp.ts";
 import {
@@ -132,10 +134,10 @@ class Merged {
 
   all<Key extends SettingKey>(key: Key): SettingValue<Key>[] {
     const { format } = SETTINGS[key];
-    const isPath = format === FILE_PATH;
     const values: SettingValue<Key>[] = [];
     for (const { text, place, folder } of this.#texts(key)) {
       try {
+        const isPath = format === FILE_PATH || (format === PATH_OR_INVITE && !isInviteText(text));
         const full = isPath && text !== "" && !isAbsolute(text) ? join(folder, text) : text;
         values.push(format.read(full) as SettingValue<Key>);
       } catch (problem) {
@@ -151,7 +153,7 @@ class Merged {
   }
 }
 
-/** Undefined if neither an identity nor --dev is given. */
+/** Undefined if there is neither an identity nor --dev. */
 function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentConfig | undefined {
   const { env, host, flags } = source;
   const dev = merged.get("dev") === true;
@@ -180,6 +182,7 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
     region: merged.get("region"),
     labels: readLabels(merged),
     cluster: merged.get("cluster") ?? CLUSTER_DEFAULT,
+    invite: merged.get("invite"),
     egress: merged.get("egress") ?? "allow",
     allowedHosts: merged.all("allowedHosts"),
     trustedProxies: merged.all("trustedProxies"),
@@ -196,17 +199,30 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
     source,
   };
   checkSocket(merged, config.socket);
-  const identity = merged.get("identity");
-  if (dev && identity !== undefined) {
+  const trust = readTrust(merged, config);
+  return trust && { ...config, trust };
+}
+
+/** Undefined if the agent has no source of an identity. */
+function readTrust(
+  merged: Merged,
+  config: Omit<AgentConfig, "trust">,
+): AgentConfig["trust"] | undefined {
+  const file = merged.get("identity");
+  if (merged.get("dev") !== true) {
+    const hasSource =
+      (file ?? config.invite) !== undefined || existsSync(join(config.dataDir, "key.json"));
+    return hasSource ? { kind: "identity", file } : undefined;
+  }
+  for (const key of ["identity", "invite"] as const) {
+    if ((key === "identity" ? file : config.invite) === undefined) continue;
     merged.problems.push(
-      `${merged.place("dev")} and ${merged.place("identity")} exclude each other: use either a ` +
+      `${merged.place("dev")} and ${merged.place(key)} exclude each other: use either a ` +
         "real identity or the development one",
     );
   }
-  if (dev) checkLoopback(merged, config);
-  if (dev) return { ...config, trust: { kind: "dev" } };
-  if (identity !== undefined) return { ...config, trust: { kind: "identity", file: identity } };
-  return undefined;
+  checkLoopback(merged, config);
+  return { kind: "dev" };
 }
 
 function listen(
@@ -305,6 +321,7 @@ function identityMissing(): GrapevineError {
       "machine:\n" +
       "    grapevine ca init ./ca --trust-domain example.org\n" +
       "    grapevine ca issue --ca ./ca --name NAME --services LIST -o NAME.id\n" +
+      "  A host can also enrol with --invite FILE, or keep its key: grapevine identity request.\n" +
       "  To try Grapevine on this machine only, use --dev instead.",
   );
 }

@@ -18,6 +18,7 @@ import {
   LISTEN_ADDRESS,
   NAMESERVER_OR_OFF,
   NETWORK,
+  PATH_OR_INVITE,
   SEED,
   SHORT_NAME,
   THREAD_COUNT,
@@ -226,10 +227,18 @@ export const SETTINGS = {
     placeholder: "FILE",
     summary: "identity file made by `grapevine ca issue`",
     details:
-      "Required, except with `dev`. It holds the private key: keep it readable by the " +
-      "agent only.",
+      "It holds the private key: keep it readable by the agent only. Not needed with `dev`, " +
+      "with `invite`, or after `grapevine identity install`.",
     example: "/etc/grapevine/identity",
     isReloadable: true,
+  }),
+  invite: setting("invite", PATH_OR_INVITE, {
+    placeholder: "FILE",
+    summary: "invite made by `grapevine ca invite`, with which a new host enrols",
+    details:
+      "It is used only while the host has no valid certificate. It is a secret, so prefer a " +
+      "file or the variable to giving its text as a flag.",
+    example: "/etc/grapevine/invite",
   }),
   dev: toggle(
     "dev",

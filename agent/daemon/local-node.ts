@@ -23,6 +23,7 @@ export function createLocalNode(agent: Agent): LocalNode {
   const { node, registrations, forwards, records, clock } = parts;
   return {
     policies: parts.policies,
+    identity: agent.certificates.administration,
     workloads: parts.workloads,
     callers: parts.callers,
     events: parts.events,
@@ -93,6 +94,7 @@ function status(agent: Agent): NodeStatus {
     zone: self?.zone ?? "",
     region: self?.region ?? "",
     certificateExpiresAt: expiry.end,
+    trust: agent.certificates.administration.status(),
     maintenance: maintenance.list(),
     links: data().links,
     addresses: agent.addresses(),

@@ -10,17 +10,18 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
 import type { CloseReason } from "../../core/seams.ts";
+import type { WallMillis } from "../../core/types.ts";
 import { formatHostPort, isBoundTo, parseHostPort } from "../../transport/addresses.ts";
 import { createControlTransport } from "../../transport/control/control-transport.ts";
 import { DnsServer } from "../../transport/dns/dns-server.ts";
 import { canDuplicateDescriptors } from "../../transport/duplicate-descriptor.ts";
-import { KeyVerifier } from "../../transport/identity/signing.ts";
 import { checkDataDir, dataDirHolder } from "../../transport/storage/data-dir.ts";
 import { checkFolder } from "../../transport/storage/make-folder.ts";
 import type { NodeStatus } from "../api/node.ts";
 import { refuseIfServed } from "../api/socket-file.ts";
 import type { AgentConfig, ListenAddress } from "../config/config.ts";
-import { establishTrust, type Trust } from "../identity/trust.ts";
+import { checkInvite } from "../identity/enrol.ts";
+import { establishTrust, openHost, type Trust } from "../identity/trust.ts";
 import { listenAt } from "../listeners/listen.ts";
 import { socketUnitAddress, unsharable } from "../systemd.ts";
 import { addressesOf } from "./addressing.ts";
@@ -60,6 +61,12 @@ export async function checkBeforeStart(
   if (inherited !== undefined) await noting(() => compareProxy(config, inherited));
   await checkPorts(config, inherited === undefined ? held : [...held, inherited], noting);
   const trust = await noted(noting, () => withoutTraces(config));
+  if (trust === "not enrolled") {
+    return {
+      problems,
+      warnings: ["this host has no valid certificate, and will enrol with its invite"],
+    };
+  }
   for (const { namespace, name } of config.services) {
     await noting(() => trust?.refuseUncertified(namespace, name));
   }
@@ -85,11 +92,15 @@ async function noted<Value>(noting: Noting, work: () => Value): Promise<Value | 
  * Creating a development identity writes to the data directory and claims a name: uses a temporary
  * one.
  */
-function withoutTraces(config: AgentConfig): Trust {
-  if (config.trust.kind === "identity") return establishTrust(config, new KeyVerifier());
+function withoutTraces(config: AgentConfig): Trust | "not enrolled" {
+  const host = openHost(config, true);
+  if (host !== undefined) {
+    const isValid = host.credentials.isValid(Date.now() as WallMillis);
+    return !isValid && checkInvite(config, host) ? "not enrolled" : establishTrust(config, host);
+  }
   const dataDir = mkdtempSync(join(tmpdir(), "grapevine-check-"));
   try {
-    return establishTrust({ ...config, dataDir, nameGiven: true }, new KeyVerifier());
+    return establishTrust({ ...config, dataDir, nameGiven: true }, host);
   } finally {
     rmSync(dataDir, { recursive: true, force: true });
   }

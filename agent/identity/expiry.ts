@@ -60,7 +60,9 @@ export class Expiry {
     const { notBefore, notAfter } = read;
     this.#remedy = dev
       ? "restart the agent to get a new one"
-      : 'renew it with "grapevine ca issue --renew", then run "grapevine reload"';
+      : read.delegation !== undefined
+        ? 'no issuer has renewed it, and "grapevine status" says why'
+        : 'renew it with "grapevine ca renew", or with "grapevine ca issue --renew", then run "grapevine reload"';
     this.#notAfter = notAfter;
     this.#warnAt = notAfter - (notAfter - notBefore) * WARNING_SHARE;
     this.#timer?.cancel();

@@ -3,28 +3,40 @@
  * documents. All use the same trust domain and roots.
  */
 
+import { existsSync } from "node:fs";
 import { GrapevineError } from "../../core/errors.ts";
 import type { Verifier } from "../../core/seams.ts";
-import { checkCertificate, mayOffer, maySpeakFor, permits } from "../../core/trust/certificate.ts";
-import { Revocations } from "../../core/trust/revocations.ts";
+import {
+  type Certificate,
+  type CertificateVerdict,
+  checkCertificate,
+  mayOffer,
+  maySpeakFor,
+  permits,
+} from "../../core/trust/certificate.ts";
+import type { Revocations } from "../../core/trust/revocations.ts";
+import { Roots } from "../../core/trust/roots.ts";
 import type { NodeId, WallMillis } from "../../core/types.ts";
 import type { OwnerCheck } from "../../membership/directory/document-codec.ts";
-import { readBundle } from "../../transport/identity/bundle.ts";
+import { Credentials } from "../../membership/trust/credentials.ts";
 import { KnownSignatures } from "../../transport/identity/known-signatures.ts";
 import {
   developmentIdentity,
-  loadIdentity,
+  identityOf,
   type NodeIdentity,
 } from "../../transport/identity/node-identity.ts";
 import type { PeerCheck } from "../../transport/identity/peer-check.ts";
+import { KeyVerifier } from "../../transport/identity/signing.ts";
 import { claimDevName } from "../../transport/storage/dev-host.ts";
 import { type AgentConfig, CLUSTER_DEFAULT } from "../config/config.ts";
+import { HostIdentity, readIdentityFile } from "./host-identity.ts";
 
 export interface Trust {
+  /** Undefined in development, where nothing but the key is stored. */
+  readonly stored: HostIdentity | undefined;
   /** A renewal replaces the certificate and the roots, never the key. */
   readonly identity: NodeIdentity;
-  /** Switches to `renewal`, as returned by readRenewal. */
-  renew(renewal: NodeIdentity): void;
+  readonly credentials: Credentials;
   readonly warnings: readonly string[];
   /**
    * Must be equal for two agents to connect: the trust domain, plus the cluster unless it is the
@@ -43,30 +55,43 @@ export interface Trust {
   readonly refuseForeign: (workload: string) => void;
 }
 
-/** Throws `identity_missing`, `identity_invalid`, `certificate_rejected` or `config_invalid`. */
-export function establishTrust(config: AgentConfig, verifier: Verifier): Trust {
-  const loaded =
-    config.trust.kind === "dev" ? developIdentity(config) : readIdentity(config, config.trust.file);
-  const { warnings } = loaded;
-  let { identity } = loaded;
-  const revocations = new Revocations(() => {
-    const { trustDomain, roots } = identity;
-    return { trustDomain, roots, verifier };
-  });
-  const judge = certificateJudge(() => identity, revocations, verifier);
+/**
+ * Undefined in development. With `isTrial`, nothing is written. Throws `identity_missing` or
+ * `identity_invalid`.
+ */
+export function openHost(
+  { trust, dataDir, invite }: AgentConfig,
+  isTrial = false,
+): HostIdentity | undefined {
+  if (trust.kind === "dev") return undefined;
+  return new HostIdentity(
+    { dataDir, file: trust.file, invite },
+    new KnownSignatures(new KeyVerifier()),
+    isTrial,
+  );
+}
+
+/** Throws `certificate_rejected` or `config_invalid`. */
+export function establishTrust(config: AgentConfig, stored: HostIdentity | undefined): Trust {
+  const loaded = stored ? storedIdentity(config, stored) : developIdentity(config);
+  const { identity, credentials, warnings } = loaded;
+  const judge: CertificateJudge = (peer, certificate) =>
+    credentials.judge(peer, certificate, Date.now() as WallMillis);
+  const judgeOwn = () => judge(identity.id, credentials.certificate ?? identity.certificate);
   return {
+    stored,
     get identity() {
-      return identity;
+      const { certificate = identity.certificate, own, roots } = credentials;
+      return { ...identity, certificate, zone: own?.zone ?? "", roots: roots.current };
     },
-    renew: (renewal) => {
-      identity = renewal;
-    },
+    credentials,
     warnings,
-    mesh: meshOf(config, identity),
-    revocations,
+    mesh: meshOf(config, identity.trustDomain),
+    revocations: credentials.revocations,
     checkPeer: peerCheck(judge),
     checkOwner: (peer, certificate, at) => {
-      const verdict = judge(peer, certificate, at);
+      const verdict =
+        at === undefined ? judge(peer, certificate) : credentials.judgePast(peer, certificate, at);
       if (!verdict.ok) return { ok: false, reason: verdict.reason, mayOffer: () => false };
       return {
         ok: true,
@@ -75,7 +100,7 @@ export function establishTrust(config: AgentConfig, verifier: Verifier): Trust {
       };
     },
     refuseForeign: (workload) => {
-      const verdict = judge(identity.id, identity.certificate);
+      const verdict = judgeOwn();
       const [namespace = "", name = ""] = workload.split("/");
       if (!verdict.ok || maySpeakFor(verdict.certificate, namespace, name)) return;
       const { workloads, services } = verdict.certificate;
@@ -87,7 +112,7 @@ export function establishTrust(config: AgentConfig, verifier: Verifier): Trust {
       );
     },
     refuseUncertified: (namespace, name) => {
-      const verdict = judge(identity.id, identity.certificate);
+      const verdict = judgeOwn();
       if (!verdict.ok || mayOffer(verdict.certificate, namespace, name)) return;
       const offered = verdict.certificate.services.join(", ") || "nothing";
       throw new GrapevineError(
@@ -99,16 +124,16 @@ export function establishTrust(config: AgentConfig, verifier: Verifier): Trust {
   };
 }
 
-type CertificateJudge = ReturnType<typeof certificateJudge>;
+type CertificateJudge = (peer: NodeId, certificate: Uint8Array) => CertificateVerdict;
 
 /** Judges certificates of other members by the trusted roots at that time. */
 export function certificateJudge(
   trusted: () => Pick<NodeIdentity, "trustDomain" | "roots">,
   revocations: Revocations,
   verifier: Verifier,
-) {
+): CertificateJudge {
   const certificates = new KnownSignatures(verifier);
-  return (peer: NodeId, certificate: Uint8Array, wall = Date.now() as WallMillis) => {
+  return (peer, certificate) => {
     const { trustDomain, roots } = trusted();
     return checkCertificate(certificate, {
       peer,
@@ -116,7 +141,7 @@ export function certificateJudge(
       roots,
       verifier: certificates,
       revocations,
-      wall,
+      wall: Date.now() as WallMillis,
     });
   };
 }
@@ -130,65 +155,109 @@ export function peerCheck(judge: CertificateJudge): PeerCheck {
   };
 }
 
-function meshOf({ cluster, trust }: AgentConfig, { trustDomain }: NodeIdentity): string {
+export function meshOf({ cluster, trust }: AgentConfig, trustDomain: string): string {
   const isNamed = trust.kind === "identity" && cluster !== CLUSTER_DEFAULT;
   return isNamed ? `${trustDomain}/${cluster}` : trustDomain;
 }
 
 function developIdentity(config: AgentConfig) {
   const { dataDir, name, nameGiven, zone, region, cluster } = config;
-  return developmentIdentity({
+  const { identity, warnings } = developmentIdentity({
     dataDir,
     name: nameGiven ? name : claimDevName(name, dataDir).name,
     ...(zone === undefined ? {} : { zone }),
     ...(region === undefined ? {} : { region }),
     cluster,
   });
+  const { id: self, trustDomain, roots: anchors, certificate } = identity;
+  const node = { self, trustDomain, verifier: new KnownSignatures(new KeyVerifier()) };
+  const nothing = { certificate: undefined, issuer: undefined, histories: [] };
+  return {
+    identity,
+    warnings,
+    credentials: new Credentials(node, { anchors, certificate }, nothing),
+  };
+}
+
+function storedIdentity(
+  config: AgentConfig,
+  { credentials, seed, source, warnings }: HostIdentity,
+) {
+  const { self, certificate = new Uint8Array(), trustDomain, roots } = credentials;
+  const verdict = credentials.judge(self, certificate, Date.now() as WallMillis);
+  if (!verdict.ok) throw new GrapevineError("certificate_rejected", `${source}: ${verdict.reason}`);
+  refuseContradictions(config, verdict.certificate, source);
+  const identity = identityOf({ seed, certificate, trustDomain, roots: roots.current });
+  return { identity, warnings, credentials };
 }
 
 /**
- * Reads the identity file again; undefined if nothing has changed. Throws if it is invalid, or if
- * it changes something that requires a restart.
+ * Reads the identity file again, and applies it. Returns false if nothing has changed. Throws if it is
+ * invalid, or if it changes something that requires a restart.
  */
-export function readRenewal(config: AgentConfig, trust: Trust): NodeIdentity | undefined {
-  if (config.trust.kind === "dev" || trust.identity.dev) return undefined;
-  const { file } = config.trust;
-  const former = trust.identity;
-  const { certificate, roots } = readBundle(file);
+export function reloadIdentity(
+  config: AgentConfig,
+  { stored, credentials, identity }: Trust,
+): boolean {
+  const file = config.trust.kind === "identity" ? config.trust.file : undefined;
+  if (stored === undefined || file === undefined) return false;
+  if (stored.bundle === undefined && !existsSync(file)) return false;
+  const bundle = readIdentityFile(file);
+  const { certificate, roots, trustDomain, signer } = bundle;
   const isSame =
-    Buffer.compare(certificate, former.certificate) === 0 && roots.join() === former.roots.join();
+    Buffer.compare(certificate, stored.bundle?.certificate ?? new Uint8Array()) === 0 &&
+    roots.join() === stored.bundle?.roots.join();
   // Compared before validation: an expired certificate must not block a reload of other settings.
-  if (isSame) return undefined;
-  const { identity } = loadIdentity(file);
-  const fixed = [
-    ["key", "id"],
-    ["name", "name"],
-    ["region", "region"],
-    ["trust domain", "trustDomain"],
-  ] as const;
-  const changed = fixed.filter(([, field]) => identity[field] !== former[field]);
-  if (changed.length > 0) {
-    const what = changed.map(([word]) => word).join(" and ");
+  if (isSame) return false;
+  const given = stored.givenBy(bundle);
+  const { verifier } = credentials;
+  const { current } = new Roots(
+    trustDomain,
+    given.anchors,
+    verifier,
+    credentials.roots.histories(),
+  );
+  const wall = Date.now() as WallMillis;
+  const verdict = checkCertificate(certificate, {
+    peer: signer.id,
+    trustDomain,
+    roots: current,
+    verifier,
+    wall,
+  });
+  if (!verdict.ok) throw new GrapevineError("certificate_rejected", `${file}: ${verdict.reason}`);
+  const what = findFixedChange(verdict.certificate, identity);
+  if (what !== "") {
     throw new GrapevineError(
       "identity_invalid",
       `${file} has a different ${what} from the running agent; renew the identity with ` +
         '"grapevine ca issue --renew", or restart the agent to use the new one',
     );
   }
-  refuseContradictions(config, identity, file);
-  return identity;
+  refuseContradictions(config, verdict.certificate, file);
+  stored.bundle = bundle;
+  credentials.replaceGiven(given, wall);
+  return true;
 }
 
-function readIdentity(config: AgentConfig, file: string) {
-  const loaded = loadIdentity(file);
-  refuseContradictions(config, loaded.identity, file);
-  return loaded;
+/** What differs of the things that a running agent cannot change, in words; "" if nothing does. */
+export function findFixedChange(certificate: Certificate, running: NodeIdentity): string {
+  const fixed = [
+    ["key", certificate.peer, running.id],
+    ["name", certificate.name, running.name],
+    ["region", certificate.region, running.region],
+    ["trust domain", certificate.trustDomain, running.trustDomain],
+  ];
+  return fixed
+    .filter(([, one, other]) => one !== other)
+    .map(([word]) => word)
+    .join(" and ");
 }
 
 /** Settings must match the certificate, otherwise all peers would refuse the agent. */
-function refuseContradictions(
+export function refuseContradictions(
   config: AgentConfig,
-  { name, zone, region }: NodeIdentity,
+  { name, zone, region }: Pick<Certificate, "name" | "zone" | "region">,
   file: string,
 ): void {
   refuseOther("--name", config.nameGiven ? config.name : undefined, name, file);

@@ -25,6 +25,7 @@ import {
   type ReportedEvent,
   type ReportSource,
   readReportQuestion,
+  type TrustCondition,
 } from "../../observe/report.ts";
 import type { Roster } from "../../observe/roster.ts";
 import { Standings } from "../../observe/standing.ts";
@@ -60,6 +61,8 @@ export interface WatchSources extends Asker {
 }
 
 export class MeshWatch {
+  /** Set by what renews certificates, which is created later. */
+  trustCondition: (() => TrustCondition) | undefined;
   readonly #sources: WatchSources;
   readonly #reportSource: ReportSource;
   #merged = new Merged();
@@ -135,10 +138,15 @@ export class MeshWatch {
   }
 
   #answerTo(peer: NodeId, fields: Record<string, unknown>): Uint8Array | undefined {
-    const { condition, answerOther } = this.#sources;
+    const { answerOther } = this.#sources;
     const question = readReportQuestion(fields);
     if (question === undefined) return answerOther(peer, fields);
-    return encodeReport(composeReport(question, condition(), this.#reportSource));
+    return encodeReport(composeReport(question, this.#condition(), this.#reportSource));
+  }
+
+  #condition(): Condition {
+    const trust = this.trustCondition?.();
+    return { ...this.#sources.condition(), ...(trust && { trust }) };
   }
 
   #isOverAsked(): boolean {
@@ -257,7 +265,7 @@ export class MeshWatch {
 
   /** Buckets before `from` are left out. */
   #addSelf(merged: Merged, from = 0): void {
-    const { view, condition, clock } = this.#sources;
+    const { view, clock } = this.#sources;
     const present = view();
     const member = present.members.get(present.self);
     if (member === undefined) return;
@@ -267,7 +275,7 @@ export class MeshWatch {
     while (hasMoreFlows) {
       const question = part.question();
       const known = from === 0 ? question : { ...question, next: from };
-      const report = composeReport(known, condition(), this.#reportSource, bytesMax);
+      const report = composeReport(known, this.#condition(), this.#reportSource, bytesMax);
       merged.add(part, this.#withOpenDoubts(report), clock.wall(), 0);
       hasMoreFlows = report.hasMoreFlows;
     }

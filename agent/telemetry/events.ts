@@ -36,6 +36,9 @@ export type MeshEventType =
   | "agent.draining"
   | "agent.reloaded"
   | "certificates.revoked"
+  | "certificate.issued"
+  | "certificate.renewed"
+  | "roots.changed"
   | "forward.added"
   | "forward.removed";
 

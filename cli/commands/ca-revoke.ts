@@ -1,5 +1,5 @@
 /** `grapevine ca revoke`: revokes certificates that have not expired. */
-import { resolve } from "node:path";
+import { authorityDir, CA_FLAG } from "../authority.ts";
 import { type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { knownPassphrase } from "../passphrase.ts";
@@ -12,20 +12,18 @@ export const command: Command = {
     "you pass the list to any agent with `grapevine revoke`.",
   positionals: [],
   flags: [
-    {
-      name: "ca",
-      kind: "one",
-      placeholder: "DIR",
-      summary: "directory of the authority",
-      required: true,
-      complete: "file",
-    },
+    CA_FLAG,
     { name: "name", kind: "one", placeholder: "NAME", summary: "revoke all certificates of NAME" },
     {
       name: "serial",
       kind: "one",
       placeholder: "SERIAL",
-      summary: "revoke a single certificate, as `ca inspect` shows it",
+      summary: "revoke a single certificate, issuer or invite, as `ca list` shows it",
+    },
+    {
+      name: "with-hosts",
+      kind: "switch",
+      summary: "for an invite: also revoke the hosts that have enrolled with it",
     },
   ],
   examples: ["grapevine ca revoke --ca ./ca --name web-17"],
@@ -37,14 +35,21 @@ export const command: Command = {
     if (target === undefined || (name !== undefined && serial !== undefined)) {
       throw usageError("give either --name NAME or --serial SERIAL");
     }
-    const dir = resolve(terminal.folder, values.one("ca") ?? "");
+    const dir = authorityDir(call);
     const { revokeCertificates } = await import("../../transport/identity/revoke.ts");
     const passphrase = await knownPassphrase(terminal, dir);
-    const { path, revoked } = revokeCertificates({ dir, passphrase, target });
+    const withHosts = values.has("with-hosts");
+    const { path, revoked, alsoRevoked } = revokeCertificates({
+      dir,
+      passphrase,
+      target,
+      withHosts,
+    });
     const lines = revoked.map(
       ({ name: whose, serial: number }) => `revoked certificate ${number} of ${whose}\n`,
     );
+    lines.push(...alsoRevoked.map((what) => `revoked ${what}\n`));
     const next = `now give the list to any agent: grapevine revoke ${path}\n`;
-    return print(call, { path, revoked }, () => lines.join("") + next);
+    return print(call, { path, revoked, alsoRevoked }, () => lines.join("") + next);
   },
 };

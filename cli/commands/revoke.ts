@@ -15,12 +15,16 @@ export const command: Command = {
   examples: ["grapevine revoke ./ca/revocations.json"],
   async run(call) {
     const [file = ""] = call.positionals;
-    const { readRevocationFile } = await import("../../transport/identity/revoke.ts");
-    const list = readRevocationFile(resolve(call.terminal.folder, file));
-    const body = { list: Buffer.from(list).toString("base64") };
-    const result = (await call.agent().request("POST", "/v1/revocations", { body })) as {
-      readonly isNew: boolean;
-    };
+    const { readFormerRevocations, readRevocationFile } = await import(
+      "../../transport/identity/revoke.ts"
+    );
+    const path = resolve(call.terminal.folder, file);
+    const result = { isNew: false };
+    for (const list of [...readFormerRevocations(path), readRevocationFile(path)]) {
+      const body = { list: Buffer.from(list).toString("base64") };
+      const answer = await call.agent().request("POST", "/v1/revocations", { body });
+      result.isNew ||= (answer as typeof result).isNew;
+    }
     return print(call, result, () =>
       result.isNew ? "the list is in force\n" : "this list, or a newer one, is already in force\n",
     );

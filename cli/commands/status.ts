@@ -92,6 +92,7 @@ function rows(status: StatusShape): string[][] {
     ["services", String(status.services)],
     ["links", String(status.links)],
     ["certificate", `${hasExpired ? "expired at" : "valid until"} ${certificateExpiresAt}`],
+    ...trustRows(status),
     ...(status.zone === "" ? [] : [["zone", status.zone]]),
     ...(status.region === "" ? [] : [["region", status.region]]),
     ...Object.entries(addresses),
@@ -111,6 +112,26 @@ function rows(status: StatusShape): string[][] {
     ...(dataThreads === undefined || dataThreads.wanted === 0
       ? []
       : [["data threads", describeThreads(dataThreads)]]),
+  ];
+}
+
+/** Only what goes beyond one root that signs everything. */
+function trustRows({ trust }: StatusShape): string[][] {
+  if (trust === undefined) return [];
+  const { roots, signedBy, issuers, problem } = trust;
+  const counted = roots.map(({ root, superseded, members }) => {
+    return [
+      superseded ? "old root" : "root",
+      `${root}: ${members} ${members === 1 ? "member" : "members"}`,
+    ];
+  });
+  return [
+    ...(signedBy === null ? [] : [["", `signed by the issuer ${signedBy}`]]),
+    ...(problem === "" ? [] : [["", `not renewed: ${problem}`]]),
+    ...(signedBy === null && issuers.length === 0
+      ? []
+      : [["issuers", issuers.join(", ") || "none is up"]]),
+    ...(roots.length > 1 ? counted : []),
   ];
 }
 

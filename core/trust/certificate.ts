@@ -30,6 +30,8 @@ const CERTIFICATE_PATTERNS_MAX = 256;
 /** What an authority signs itself stays within the limits of earlier releases. */
 export const ROOT_SIGNED_BYTES_MAX = 8 * 1024;
 export const CERTIFICATE_SERVICES_MAX = 64;
+/** The former issuers that a certificate remembers. */
+export const VIA_MAX = 16;
 /**
  * How far a node's clock may be behind the authority's, because certificates are often used within
  * a minute after they are issued. There is no tolerance for the expiry, at which connections are
@@ -83,6 +85,11 @@ export interface Origin {
 
 export interface Delegation extends Origin {
   readonly issuer: IssuerCertificate;
+  /**
+   * The other issuers that have signed its predecessors. Otherwise, a stolen issuer could have its
+   * certificates renewed by an honest one, and so outlive its revocation.
+   */
+  readonly via: readonly NodeId[];
 }
 
 export function rightsOf(certificate: Pick<Certificate, Right>): Rights {
@@ -100,6 +107,14 @@ export function rootOf({ authority, delegation }: Certificate): NodeId {
   return delegation?.issuer.authority ?? authority;
 }
 
+/** Whether `one` replaces `other`: a later grant does, or a later renewal of the same grant. */
+export function isNewer(one: Dated, other: Dated): boolean {
+  const grantedAt = ({ delegation, notBefore }: Dated) => delegation?.grantedAt ?? notBefore;
+  return (grantedAt(one) - grantedAt(other) || one.notBefore - other.notBefore) > 0;
+}
+
+export type Dated = Pick<Certificate, "notBefore" | "delegation">;
+
 /** Whether the certificate, its issuer, its name or its origin was revoked at that time. */
 export function isRevokedAt(
   certificate: Certificate,
@@ -109,9 +124,10 @@ export function isRevokedAt(
   const { serial, name, delegation } = certificate;
   const root = rootOf(certificate);
   if (delegation === undefined) return revocations.has(root, serial, wall);
+  const origins = [delegation.origin, delegation.issuer.key, ...delegation.via];
   return (
     revocations.has(root, delegation.issuer.serial, wall) ||
-    revocations.has(root, originEntry(delegation.origin), wall) ||
+    origins.some((origin) => revocations.has(root, originEntry(origin), wall)) ||
     revocations.has(root, nameEntry(name), wall, delegation.grantedAt)
   );
 }
@@ -161,7 +177,7 @@ export function issueCertificate(fields: CertificateFields, authority: Signer): 
 
 /** Signs a certificate as the issuer whose certificate is `issuer`. The result may be too large. */
 export function issueDelegated(
-  fields: CertificateFields & Origin,
+  fields: CertificateFields & Origin & Partial<Pick<Delegation, "via">>,
   issuer: Uint8Array,
   signer: Signer,
 ): Uint8Array {
@@ -215,10 +231,10 @@ export function readCertificate(bytes: Uint8Array): Certificate | undefined {
 }
 
 function readDelegation(fields: Readonly<Record<string, unknown>>): Delegation | undefined {
-  const { issuer: bytes, origin, grantedAt } = fields;
+  const { issuer: bytes, origin, grantedAt, via = [] } = fields;
   const issuer = isBytes(bytes, ISSUER_BYTES_MAX) ? readIssuer(bytes) : undefined;
   if (issuer === undefined || !isSerial(origin) || !isTime(grantedAt)) return undefined;
-  return { issuer, origin, grantedAt };
+  return isListOf(via, isNodeId, VIA_MAX) ? { issuer, origin, grantedAt, via } : undefined;
 }
 
 const read = new WeakMap<Uint8Array, Certificate>();

@@ -11,7 +11,7 @@ import { isListOf, isNamePattern, type Rights, readRights } from "./patterns.ts"
 import { ROOTS_MAX } from "./roots.ts";
 
 const INVITE_BYTES_MAX = 8 * 1024;
-const INVITE_ADDRESSES_MAX = 16;
+export const INVITE_ADDRESSES_MAX = 16;
 const INVITE_PATTERNS_MAX = 64;
 const INVITE_VERSION = 1;
 
@@ -46,7 +46,7 @@ export function signInvite(
 }
 
 /** Decodes without verifying. Returns undefined if the bytes are not an invite. */
-function readInvite(bytes: Uint8Array): Invite | undefined {
+export function readInvite(bytes: Uint8Array): Invite | undefined {
   const envelope = bytes.length > INVITE_BYTES_MAX ? undefined : openEnvelope(bytes);
   if (envelope?.kind !== ENVELOPE_KINDS.invite) return undefined;
   const { version, trustDomain, authority, serial, key, addresses, roots } = envelope.fields;

@@ -6,7 +6,8 @@
 import { isLabel } from "../names.ts";
 import type { Signer } from "../seams.ts";
 import type { NodeId } from "../types.ts";
-import { ENVELOPE_KINDS, openEnvelope, sealEnvelope } from "./envelope.ts";
+import type { CertificateExpectation } from "./certificate.ts";
+import { ENVELOPE_KINDS, openEnvelope, sealEnvelope, verifyEnvelope } from "./envelope.ts";
 import { isNodeId, isSerial, isTime, isTrustDomain, isWhole } from "./fields.ts";
 import {
   covers,
@@ -17,6 +18,8 @@ import {
   type Rights,
   readRights,
 } from "./patterns.ts";
+import { originEntry } from "./revocations.ts";
+import { formatUtc } from "./utc.ts";
 
 /** It travels with every certificate that the issuer signs. */
 export const ISSUER_BYTES_MAX = 4 * 1024;
@@ -78,6 +81,26 @@ export function readIssuer(bytes: Uint8Array): IssuerCertificate | undefined {
   if (!isTime(notBefore) || !isTime(notAfter)) return undefined;
   const limits = { ...rights, names, regions, ttlMsMax };
   return { trustDomain, authority, key, name, serial, notBefore, notAfter, ...limits };
+}
+
+/** Returns why the bytes are not the valid certificate of an issuer, or that certificate. */
+export function checkIssuer(
+  bytes: Uint8Array,
+  expect: Omit<CertificateExpectation, "peer">,
+): IssuerCertificate | string {
+  const issuer = readIssuer(bytes);
+  if (issuer === undefined) return "the bytes are not the certificate of an issuer";
+  const { trustDomain, authority, name, serial, key, notAfter } = issuer;
+  const { revocations, wall } = expect;
+  const subject = `the certificate of the issuer ${name}`;
+  if (trustDomain !== expect.trustDomain || !expect.roots.includes(authority)) {
+    return `${subject} was signed by ${authority} of "${trustDomain}", which is not trusted here`;
+  }
+  if (notAfter <= wall) return `${subject} expired at ${formatUtc(notAfter)}`;
+  if ([serial, originEntry(key)].some((entry) => revocations?.has(authority, entry, wall))) {
+    return `${subject} was revoked`;
+  }
+  return verifyEnvelope(bytes, authority, expect.verifier) ? issuer : `${subject} is forged`;
 }
 
 /** Describes the first part of the grant that is beyond the limits. Its name may be a pattern. */

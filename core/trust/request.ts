@@ -27,6 +27,11 @@ export function signRequest(request: Omit<CertificateRequest, "peer">, host: Sig
   return sealEnvelope(ENVELOPE_KINDS.request, fields, host);
 }
 
+/** A request that an operator takes to the authority. */
+export function signOfflineRequest(name: string, host: Signer): Uint8Array {
+  return signRequest({ name, isNameRequired: true, method: "", proof: new Uint8Array() }, host);
+}
+
 /** Returns undefined unless the bytes are a request that the key in it has signed. */
 export function verifyRequest(
   bytes: Uint8Array,

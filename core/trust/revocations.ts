@@ -36,9 +36,9 @@ export function nameEntry(name: string): string {
   return `@${name}`;
 }
 
-/** Stands for all certificates that issuers have signed because of this invite or certificate. */
-export function originEntry(serial: string): string {
-  return `+${serial}`;
+/** Stands for all that issuers have signed because of an invite, a certificate or an issuer's key. */
+export function originEntry(serialOrKey: string): string {
+  return `+${serialOrKey}`;
 }
 
 export function signRevocations(

@@ -15,7 +15,7 @@ import { sha256, toHex } from "./sha256.ts";
 /** Enough trusted authorities to replace them without interruption. */
 export const ROOTS_MAX = 16;
 /** A rotation takes two lists. */
-const ROOT_LISTS_MAX = 64;
+export const ROOT_LISTS_MAX = 64;
 const HISTORY_BYTES_MAX = 48 * 1024;
 const LIST_VERSION = 1;
 
@@ -54,6 +54,11 @@ export function extendHistory(
   const fields = { ...list, version: LIST_VERSION, signer: signer.id, previous };
   const added = sealEnvelope(ENVELOPE_KINDS.roots, fields, signer);
   return new Uint8Array(encode([...earlier.map(({ bytes }) => bytes), added]));
+}
+
+/** The history as it was after its first lists. */
+export function shortenHistory({ lists }: RootHistory, length: number): Uint8Array {
+  return new Uint8Array(encode(lists.slice(0, length).map(({ bytes }) => bytes)));
 }
 
 /** Decodes a history and checks that its lists follow each other, but verifies no signature. */

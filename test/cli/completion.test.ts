@@ -15,7 +15,17 @@ describe("completion", () => {
       "GET /v1/members": { body: [MEMBER] },
     });
     expect(await candidates(agent, "re")).toEqual(["register", "reload", "revoke"]);
-    expect(await candidates(agent, "ca", "")).toEqual(["init", "inspect", "issue", "revoke"]);
+    expect(await candidates(agent, "ca", "")).toEqual([
+      "init",
+      "inspect",
+      "invite",
+      "issue",
+      "list",
+      "renew",
+      "revoke",
+      "rotate",
+      "sign",
+    ]);
     expect(await candidates(agent, "register", "web", "--prot")).toEqual(["--protocol"]);
     expect(await candidates(agent, "register", "web", "--protocol", "h")).toEqual(["h2c", "http"]);
     expect(await candidates(agent, "services", "")).toEqual(["shop/db", "web"]);
@@ -40,7 +50,7 @@ describe("completion", () => {
       const { stdout } = await promisify(execFile)("bash", ["-c", script]);
       return stdout.trim().split("\n");
     };
-    expect(await words("grapevine ca in")).toEqual(["init", "inspect"]);
+    expect(await words("grapevine ca in")).toEqual(["init", "inspect", "invite"]);
     expect(await words("grapevine register web --protocol = h")).toEqual(["h2c", "http"]);
   });
 

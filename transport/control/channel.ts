@@ -42,6 +42,7 @@ export class ControlChannel {
   readonly address: string | undefined;
   certificate: Uint8Array;
   expiresWallMs: number;
+  refusedCertificates = 0;
   /** The hosts at both ends of the socket. */
   readonly ends: SocketEnds;
   readonly openedAt = performance.now();

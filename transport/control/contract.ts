@@ -1,10 +1,11 @@
 /** What the control transport is given, and what it offers beyond the seam ControlTransport. */
 import type { LookupFunction } from "node:net";
-import type { CloseReason, ControlTransport } from "../../core/seams.ts";
+import type { CloseReason, ControlListener, ControlTransport } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { NodeIdentity } from "../identity/node-identity.ts";
 import type { PeerCheck } from "../identity/peer-check.ts";
 import type { WantedDial } from "./dial-backs.ts";
+import type { Answerer } from "./exchange.ts";
 import type { SocketEnds } from "./handshakes.ts";
 
 export type ControlEvent =
@@ -67,6 +68,10 @@ export interface RunningControlTransport extends ControlTransport {
   askToDial(peer: NodeId, dials: readonly WantedDial[]): Promise<readonly string[] | undefined>;
   /** Uses a renewed certificate in new handshakes, and sends it to connected peers. */
   renewCertificate(certificate: Uint8Array): void;
+  /** Puts another listener in front of the one that `start` will be given. */
+  intercept(wrap: (listener: ControlListener) => ControlListener): void;
+  /** Sets who answers hosts without a certificate; until then, their questions wait. */
+  answerWith(answerer: Answerer): void;
   /** Checks the certificates of all connections again, after roots or revocations have changed. */
   recheck(): void;
   snapshot(): ControlSnapshot;

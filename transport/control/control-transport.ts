@@ -19,6 +19,7 @@ import {
 } from "../addresses.ts";
 import { noiseCrypto } from "../crypto/noise-crypto.ts";
 import { HostAddresses } from "../host-addresses.ts";
+import { REFUSED_CERTIFICATES_MAX } from "../identity/peer-check.ts";
 import { type ChannelListener, ControlChannel } from "./channel.ts";
 import type {
   ControlSnapshot,
@@ -27,6 +28,7 @@ import type {
 } from "./contract.ts";
 import { DialBacks, type WantedDial } from "./dial-backs.ts";
 import { Dials } from "./dials.ts";
+import { type Answerer, exchangeServer } from "./exchange.ts";
 import { bridgeTopics } from "./gossip.ts";
 import { UPKEEP_MS } from "./gossip-settings.ts";
 import { Handshakes, remoteOf } from "./handshakes.ts";
@@ -61,9 +63,11 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
   readonly #dialBacks = new DialBacks((peer, dial) => this.#dialBack(peer, dial));
   readonly #hosts = new HostAddresses((host) => this.#onAddressLost(host));
   readonly #started = Promise.withResolvers<void>();
+  readonly #answerer = Promise.withResolvers<Answerer>();
   #node: ControlNode | undefined;
   #certificate: Uint8Array;
   #upkeep: NodeJS.Timeout | undefined;
+  #wrap = (listener: ControlListener) => listener;
   #stopped = false;
 
   constructor(options: ControlTransportOptions) {
@@ -109,6 +113,10 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
           this.#dials.onFailed(signal, peer, failure);
         },
       },
+      exchange: exchangeServer(
+        (question, done) => void this.#answerer.promise.then((answer) => answer(question, done)),
+        (connection) => this.#handshakes.onAnswered(connection),
+      ),
       onRawConnection: (connection) => this.#handshakes.watch(connection),
     });
     this.#node = node;
@@ -128,8 +136,12 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
   }
 
   start(listener: ControlListener): void {
-    this.#events.start(listener);
+    this.#events.start(this.#wrap(listener));
     this.#started.resolve();
+  }
+
+  intercept(wrap: (listener: ControlListener) => ControlListener): void {
+    this.#wrap = wrap;
   }
 
   dial(address: string, expect: NodeId | undefined): void {
@@ -172,6 +184,10 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
   renewCertificate(certificate: Uint8Array): void {
     this.#certificate = certificate;
     for (const channel of this.#peers.all()) channel.sendCertificate(certificate);
+  }
+
+  answerWith(answerer: Answerer): void {
+    this.#answerer.resolve(answerer);
   }
 
   recheck(): void {
@@ -242,6 +258,10 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
     if (!verdict.ok) {
       const { peer } = channel;
       this.#options.report({ kind: "certificate_refused", peer, detail: verdict.reason });
+      channel.refusedCertificates += 1;
+      if (channel.refusedCertificates >= REFUSED_CERTIFICATES_MAX) {
+        channel.abort({ kind: "rejected", detail: "too many of its certificates were refused" });
+      }
       return;
     }
     channel.certificate = certificate;
@@ -312,6 +332,9 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
     if (first || address !== undefined) this.#notifyConnected(channel, address);
     if (surplus !== undefined) void surplus.close("a newer connection has taken over");
     channel.open();
+    // The handshake may have begun before a renewal.
+    const isRenewed = this.#certificate !== this.#options.identity.certificate;
+    if (isRenewed) channel.sendCertificate(this.#certificate);
     this.#node?.repair.introduce(connection);
   }
 

@@ -25,6 +25,7 @@ export class Handshakes {
   readonly #proved = new WeakMap<object, ProvedPeer>();
   readonly #ends = new WeakMap<object, SocketEnds>();
   readonly #failures = new WeakMap<object, { peer: NodeId | undefined; reason: CloseReason }>();
+  readonly #answered = new WeakSet<object>();
   #counted = 0;
   #reported = 0;
   #stopped = false;
@@ -35,6 +36,11 @@ export class Handshakes {
 
   onProved(connection: MessageStream, proved: ProvedPeer): void {
     this.#proved.set(connection.timeline, proved);
+  }
+
+  /** The connection was for a question, and ends without a handshake. */
+  onAnswered(connection: MessageStream): void {
+    this.#answered.add(connection.timeline);
   }
 
   onFailed(connection: MessageStream, peer: NodeId | undefined, reason: CloseReason): void {
@@ -78,6 +84,7 @@ export class Handshakes {
 
   #onClosed(connection: MessageStream, error: Error | undefined): void {
     if (this.#stopped || this.#proved.has(connection.timeline)) return;
+    if (this.#answered.has(connection.timeline)) return;
     const known = this.#failures.get(connection.timeline);
     if (known?.reason.refusal === DIAL_BACK_REFUSAL) return;
     this.#counted += 1;

@@ -9,6 +9,7 @@ import type { GossipSub } from "@libp2p/gossipsub";
 import { identify } from "@libp2p/identify";
 import type {
   Connection,
+  ConnectionEncrypter,
   ConnectionProtector,
   PeerId,
   PrivateKey,
@@ -55,6 +56,8 @@ export interface ControlNodeOptions {
   readonly bind: HostPort;
   readonly topics: readonly string[];
   readonly secure: SecureChannelOptions;
+  /** Serves hosts that have no certificate. */
+  readonly exchange?: () => ConnectionEncrypter;
   readonly lookup?: LookupFunction | undefined;
   /** Called for each raw connection, before its handshake. */
   readonly onRawConnection: (connection: Parameters<typeof coalesceWrites>[0]) => void;
@@ -166,6 +169,7 @@ function connectionStack(options: ControlNodeOptions, guests: Guests) {
           secure.onProved(connection, proved);
         },
       }),
+      ...(options.exchange === undefined ? [] : [options.exchange]),
     ],
     streamMuxers: [
       yamux({

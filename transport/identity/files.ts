@@ -11,18 +11,27 @@ import {
   readFileSync,
   renameSync,
   rmSync,
-  writeSync,
+  writeFileSync,
 } from "node:fs";
 import { dirname } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
 import { decodeFileText } from "../../core/file-text.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 
-/** Larger than any list of revoked certificates; prevents a wrong path from filling memory. */
-const IDENTITY_FILE_BYTES_MAX = 1024 * 1024;
+/** Room for the certificates of the largest mesh; prevents a wrong path from filling memory. */
+const IDENTITY_FILE_BYTES_MAX = 32 * 1024 * 1024;
 export const FILE_VERSION = 1;
 
-export type IdentityFileKind = "identity" | "authority" | "revocations";
+export type IdentityFileKind =
+  | "identity"
+  | "authority"
+  | "revocations"
+  | "request"
+  | "certificates"
+  | "key"
+  | "trust"
+  | "held"
+  | "enrolments";
 
 export interface ReadFile {
   readonly bytes: Buffer;
@@ -93,6 +102,43 @@ export function parseIdentityFile(
   return document;
 }
 
+/** Reads and parses a document of the given kind. Throws `identity_missing` or `identity_invalid`. */
+export function readDocument(
+  path: string,
+  kind: IdentityFileKind,
+  remedy: string,
+): Record<string, unknown> {
+  return parseIdentityFile(path, readSecretFile(path, remedy).bytes, kind, remedy);
+}
+
+/** Writes a document as writeSecretFile does. Throws `data_dir_invalid`. */
+export function writeDocument(path: string, kind: IdentityFileKind, fields: object): void {
+  const document = { grapevine: kind, version: FILE_VERSION, ...fields };
+  try {
+    writeSecretFile(path, `${JSON.stringify(document, null, 2)}\n`);
+  } catch (cause) {
+    throw new GrapevineError("data_dir_invalid", `cannot write ${path}: ${message(cause)}`, {
+      cause,
+    });
+  }
+}
+
+/** The kind that a file claims to be; undefined if it is not one of these documents. */
+export function kindOf(bytes: Uint8Array): unknown {
+  try {
+    const document: unknown = JSON.parse(decodeFileText(bytes));
+    return isRecord(document) ? document["grapevine"] : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Decodes a list of base64 fields; undefined if one is invalid. */
+export function base64List(value: unknown): Uint8Array[] | undefined {
+  const items = Array.isArray(value) ? value.map(base64Field) : undefined;
+  return items?.every((item) => item !== undefined) ? items : undefined;
+}
+
 /** Decodes a base64 field; undefined if it is invalid. */
 export function base64Field(value: unknown): Uint8Array | undefined {
   if (typeof value !== "string" || !/^[A-Za-z0-9+/]+={0,2}$/.test(value)) return undefined;
@@ -113,7 +159,7 @@ export function writeSecretFile(path: string, text: string, exclusive = false): 
   const file = openSync(temporary, "wx", 0o600);
   try {
     fchmodSync(file, 0o600);
-    writeSync(file, text);
+    writeFileSync(file, text);
     fsyncSync(file);
   } catch (cause) {
     rmSync(temporary, { force: true });

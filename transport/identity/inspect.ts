@@ -3,12 +3,10 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
-import { decodeFileText } from "../../core/file-text.ts";
 import { type Certificate, readCertificate } from "../../core/trust/certificate.ts";
-import { isRecord } from "../../core/trust/fields.ts";
 import { AUTHORITY_FILE } from "./authority.ts";
 import { readBundle } from "./bundle.ts";
-import { invalid, parseIdentityFile, readSecretFile } from "./files.ts";
+import { invalid, kindOf, parseIdentityFile, readSecretFile } from "./files.ts";
 import { isSealed } from "./sealed-key.ts";
 
 const REMEDY = "specify an identity, a certificate, or the directory of an authority";
@@ -53,15 +51,6 @@ export function inspectFile(path: string): Inspection {
     encrypted: isSealed(document["key"]),
     warnings: warning === undefined ? [] : [warning],
   };
-}
-
-function kindOf(bytes: Buffer): unknown {
-  try {
-    const document: unknown = JSON.parse(decodeFileText(bytes));
-    return isRecord(document) ? document["grapevine"] : undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 function isFolder(path: string): boolean {

@@ -1,26 +1,33 @@
 /** Issues and renews the identities of nodes, as an offline authority. */
+
+import { encode } from "../../core/codec.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { isLabel } from "../../core/names.ts";
 import {
   CERTIFICATE_SERVICES_MAX,
   type Certificate,
   issueCertificate,
+  ROOT_SIGNED_BYTES_MAX,
   readCertificate,
   rightsOf,
 } from "../../core/trust/certificate.ts";
 import { isPlace } from "../../core/trust/fields.ts";
 import { isServicePattern, RIGHTS, type Right, type Rights } from "../../core/trust/patterns.ts";
 import type { NodeId } from "../../core/types.ts";
-import { newSerial, openAuthority, readAuthorityId } from "./authority.ts";
+import { type Authority, newSerial, openAuthority } from "./authority.ts";
 import { type Bundle, formatBundle, readBundle } from "./bundle.ts";
+import { toBase64 } from "./files.ts";
 import { recordIssue } from "./ledger.ts";
 import { checkRenewal } from "./renewal.ts";
+import { readAuthorityRoots } from "./rotation.ts";
 import { KeySigner, newSeed } from "./signing.ts";
 
 const CERTIFICATE_TTL_MS = 90 * 86_400_000;
-const OPERATOR_TTL_MS_MAX = 7 * 86_400_000;
+export const OPERATOR_TTL_MS_MAX = 7 * 86_400_000;
 /** Prevents a typo from creating a certificate that is valid forever. */
 const CERTIFICATE_TTL_MS_MAX = 10 * 366 * 86_400_000;
+/** The other fields and the signature take up to 800 bytes. */
+const RIGHTS_BYTES_MAX = ROOT_SIGNED_BYTES_MAX - 800;
 
 export interface IssueRequest {
   /** The authority's directory. */
@@ -68,10 +75,10 @@ export function issueIdentity(request: IssueRequest): Issued {
   const { dir } = request;
   const previous = request.renew === undefined ? undefined : readBundle(request.renew);
   const subject = subjectOf(request, previous);
-  const isOperator = subject.policies.length > 0;
-  const { ttlMs = isOperator ? OPERATOR_TTL_MS_MAX : CERTIFICATE_TTL_MS } = request;
+  const { ttlMs = defaultTtlMs(subject) } = request;
   checkRequest(subject, ttlMs);
-  const { trustDomain, signer, warning } = openAuthority(dir, request.passphrase);
+  const authority = openAuthority(dir, request.passphrase);
+  const { trustDomain, warning } = authority;
   if (previous !== undefined && previous.trustDomain !== trustDomain) {
     throw new GrapevineError(
       "invalid_argument",
@@ -86,21 +93,41 @@ export function issueIdentity(request: IssueRequest): Issued {
   }
   const seed = previous?.seed ?? newSeed();
   const { id } = new KeySigner(seed);
-  const notBefore = Date.now();
-  const notAfter = notBefore + Math.floor(ttlMs);
-  const serial = newSerial();
-  const certificate = issueCertificate(
-    { ...subject, trustDomain, peer: id, notBefore, notAfter, serial },
-    signer,
-  );
+  const { certificate, serial, notAfter } = certify(dir, authority, subject, id, ttlMs);
   const { name } = subject;
-  recordIssue(dir, { serial, name, peer: id, notBefore, notAfter, rights });
+  const [own, former] = [readAuthorityRoots(dir), readAuthorityRoots(request.from ?? dir)];
   // A renewal keeps existing roots: other nodes may have certificates from another authority.
-  const roots = [...new Set([...(previous?.roots ?? []), signer.id])];
+  const kept = (previous?.roots ?? []).filter((root) => !own.retired.includes(root));
+  const roots = [...new Set([...kept, ...own.roots])];
   const bundle = formatBundle({ trustDomain, seed, certificate, roots });
-  const known = [signer.id, readAuthorityId(request.from ?? dir)];
+  const known = [own, former].flatMap((each) => [...each.roots, ...each.retired]);
   const warnings = [warning ?? [], renewalWarnings(request, previous, known, ttlMs)].flat();
   return { bundle, name, id, serial, notAfter, rights, roots, warnings };
+}
+
+export function defaultTtlMs({ policies }: Pick<Subject, "policies">): number {
+  return policies.length > 0 ? OPERATOR_TTL_MS_MAX : CERTIFICATE_TTL_MS;
+}
+
+/** Signs a certificate for the key, and records it. The subject has passed checkRequest. */
+export function certify(
+  dir: string,
+  { trustDomain, signer }: Authority,
+  subject: Subject,
+  peer: NodeId,
+  ttlMs: number,
+) {
+  const notBefore = Date.now();
+  const entry = {
+    serial: newSerial(),
+    name: subject.name,
+    peer,
+    notBefore,
+    notAfter: notBefore + Math.floor(ttlMs),
+  };
+  const certificate = issueCertificate({ ...subject, trustDomain, ...entry }, signer);
+  recordIssue(dir, { ...entry, rights: rightsOf(subject), certificate: toBase64(certificate) });
+  return { ...entry, certificate };
 }
 
 /** What a renewal takes on trust, or grants beyond the former certificate. */
@@ -127,7 +154,7 @@ function renewalWarnings(
 }
 
 /** The fields of a certificate that describe its node. */
-type Subject = Pick<
+export type Subject = Pick<
   Certificate,
   "name" | "zone" | "region" | "services" | "policies" | "gateways" | "observe" | "workloads"
 >;
@@ -154,7 +181,8 @@ function subjectOf(request: IssueRequest, previous: Bundle | undefined): Subject
   };
 }
 
-function checkRequest({ name, zone, region, ...rights }: Subject, ttlMs: number): void {
+/** Throws `invalid_argument`. */
+export function checkRequest({ name, zone, region, ...rights }: Subject, ttlMs: number): void {
   const wrong = (what: string) => new GrapevineError("invalid_argument", what);
   if (!isLabel(name)) {
     throw wrong(`name "${name}" is not a DNS label: 1 to 63 of a-z, 0-9 and "-"`);
@@ -172,6 +200,9 @@ function checkRequest({ name, zone, region, ...rights }: Subject, ttlMs: number)
     const odd = patterns.find((pattern) => !isServicePattern(pattern));
     if (odd === undefined) continue;
     throw wrong(`"${odd}" in ${what} is not NAMESPACE/NAME (with "*" for any characters)`);
+  }
+  if (encode(rights).length > RIGHTS_BYTES_MAX) {
+    throw wrong("the patterns do not fit into a certificate; use fewer, with *");
   }
   if (rights.policies.length > 0 && ttlMs > OPERATOR_TTL_MS_MAX) {
     throw wrong("an identity that may sign policies can be valid for 7 days at most");

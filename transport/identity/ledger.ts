@@ -6,12 +6,16 @@ import { appendFileSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
 import { decodeFileText } from "../../core/file-text.ts";
+import { type Invite, readInvite } from "../../core/trust/invite.ts";
+import { type IssuerCertificate, readIssuer } from "../../core/trust/issuer.ts";
 import type { Rights } from "../../core/trust/patterns.ts";
 import type { RevocationList, RevokedCertificate } from "../../core/trust/revocations.ts";
 import type { NodeId } from "../../core/types.ts";
-import { message } from "./files.ts";
+import { base64Field, FILE_VERSION, message, toBase64 } from "./files.ts";
 
 const ISSUED_FILE = "issued.jsonl";
+/** Apart from ISSUED_FILE, whose lines earlier releases take for the certificates of nodes. */
+const DELEGATED_FILE = "delegated.jsonl";
 const REVOKED_FILE = "revoked.jsonl";
 
 export interface IssuedCertificate {
@@ -23,6 +27,16 @@ export interface IssuedCertificate {
   readonly notAfter: number;
   /** Absent in entries that earlier releases wrote. */
   readonly rights?: Rights;
+  /** The signed certificate in base64; absent as well. */
+  readonly certificate?: string;
+}
+
+/** The certificate of an issuer, or an invite without its secret. */
+export interface Delegated {
+  readonly version: number;
+  readonly kind: "issuer" | "invite";
+  /** In base64. */
+  readonly signed: string;
 }
 
 /** One signing of the revocation list. */
@@ -100,6 +114,32 @@ export function recordIssue(dir: string, entry: IssuedCertificate): void {
     entry,
     "issued certificates must be listed so that they can be revoked",
   );
+}
+
+/** Throws `data_dir_invalid`. */
+export function readDelegated(dir: string): {
+  readonly issuers: readonly (IssuerCertificate & { readonly bytes: Uint8Array })[];
+  readonly invites: readonly Invite[];
+} {
+  const ledger = join(dir, DELEGATED_FILE);
+  const all = readLines<Delegated>(ledger).map(({ version, signed }, at) => {
+    const bytes = version === FILE_VERSION ? base64Field(signed) : undefined;
+    const [issuer, invite] = [bytes && readIssuer(bytes), bytes && readInvite(bytes)];
+    if (bytes && (issuer ?? invite)) return { issuer: issuer && { ...issuer, bytes }, invite };
+    throw new GrapevineError(
+      "data_dir_invalid",
+      `entry ${at + 1} of ${ledger} is damaged, or was written by a newer version of Grapevine`,
+    );
+  });
+  return {
+    issuers: all.flatMap(({ issuer }) => issuer ?? []),
+    invites: all.flatMap(({ invite }) => invite ?? []),
+  };
+}
+
+export function recordDelegation(dir: string, kind: Delegated["kind"], signed: Uint8Array): void {
+  const entry: Delegated = { version: FILE_VERSION, kind, signed: toBase64(signed) };
+  append(join(dir, DELEGATED_FILE), entry, `an ${kind} must be listed so that it can be revoked`);
 }
 
 function append(ledger: string, entry: object, why: string): void {

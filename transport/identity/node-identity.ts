@@ -10,10 +10,14 @@ import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import type { PrivateKey } from "@libp2p/interface";
 import { GrapevineError } from "../../core/errors.ts";
 import type { Signer } from "../../core/seams.ts";
-import { checkCertificate, issueCertificate } from "../../core/trust/certificate.ts";
+import {
+  checkCertificate,
+  issueCertificate,
+  readCertificate,
+} from "../../core/trust/certificate.ts";
 import type { NodeId, WallMillis } from "../../core/types.ts";
 import { newSerial } from "./authority.ts";
-import { formatBundle, readBundle } from "./bundle.ts";
+import { type Bundle, formatBundle, readBundle } from "./bundle.ts";
 import { invalid, message, writeSecretFile } from "./files.ts";
 import { KeySigner, KeyVerifier, newSeed } from "./signing.ts";
 
@@ -45,11 +49,8 @@ export interface LoadedIdentity {
  */
 export function loadIdentity(path: string): LoadedIdentity {
   const bundle = readBundle(path);
-  const { signer, certificate, trustDomain, roots, seed } = bundle;
-  if (roots.includes(developmentAuthority().id)) {
-    const why = "it trusts the development authority, whose key is public";
-    throw invalid(path, why, 'issue an identity with "grapevine ca issue", or run with --dev');
-  }
+  const { signer, certificate, trustDomain, roots } = bundle;
+  refuseDevelopmentRoot(path, roots);
   const verdict = checkCertificate(certificate, {
     peer: signer.id,
     trustDomain,
@@ -58,20 +59,22 @@ export function loadIdentity(path: string): LoadedIdentity {
     wall: Date.now() as WallMillis,
   });
   if (!verdict.ok) throw new GrapevineError("certificate_rejected", `${path}: ${verdict.reason}`);
-  const { name, zone, region } = verdict.certificate;
-  const identity: NodeIdentity = {
-    id: signer.id,
-    privateKey: toLibp2pKey(seed, signer),
-    certificate,
-    trustDomain,
-    roots,
-    name,
-    zone,
-    region,
-    dev: false,
-    signer,
-  };
-  return { identity, warnings: bundle.warnings };
+  return { identity: identityOf(bundle), warnings: bundle.warnings };
+}
+
+/** Throws `identity_invalid`. */
+export function refuseDevelopmentRoot(path: string, roots: readonly NodeId[]): void {
+  if (!roots.includes(developmentAuthority().id)) return;
+  const why = "it trusts the development authority, whose key is public";
+  throw invalid(path, why, 'issue an identity with "grapevine ca issue", or run with --dev');
+}
+
+/** The certificate has been checked. */
+export function identityOf({ seed, certificate, trustDomain, roots }: Bundle): NodeIdentity {
+  const signer = new KeySigner(seed);
+  const { name = "", zone = "", region = "" } = readCertificate(certificate) ?? {};
+  const keys = { id: signer.id, privateKey: toLibp2pKey(seed, signer), signer };
+  return { ...keys, certificate, trustDomain, roots, name, zone, region, dev: false };
 }
 
 const DEVELOPMENT_TRUST_DOMAIN = "dev.grapevine";

@@ -2,14 +2,25 @@
  * Decides whether an identity may be renewed. Its file comes from a host, which may have been
  * compromised, so only the authority's signature and the authority's own records count.
  */
+
+import { isDeepStrictEqual } from "node:util";
 import { GrapevineError } from "../../core/errors.ts";
 import { type Certificate, readCertificate, rightsOf } from "../../core/trust/certificate.ts";
 import { verifyEnvelope } from "../../core/trust/envelope.ts";
 import type { Right } from "../../core/trust/patterns.ts";
+import { nameEntry, originEntry } from "../../core/trust/revocations.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
-import { readAuthorityId } from "./authority.ts";
-import { type IssuedCertificate, readIssued, readRevocationHistory } from "./ledger.ts";
+import type { NodeId } from "../../core/types.ts";
+import { toBase64 } from "./files.ts";
+import {
+  type IssuedCertificate,
+  type RevocationHistory,
+  readDelegated,
+  readIssued,
+  readRevocationHistory,
+} from "./ledger.ts";
 import { readAuthorityRevocations } from "./revoke.ts";
+import { type AuthorityRoots, readAuthorityRoots } from "./rotation.ts";
 import { KeyVerifier } from "./signing.ts";
 
 const ISSUE_ANEW = 'issue a new identity with "grapevine ca issue --name"';
@@ -24,37 +35,78 @@ export function checkRenewal(
   dir: string,
   kept: readonly Right[],
 ): void {
-  const why = findObstacle(bytes, dir, kept);
+  const why = findObstacle(bytes, readRecords(dir), kept);
   if (why === undefined) return;
   throw new GrapevineError("certificate_rejected", `${path} cannot be renewed: ${why}`);
 }
 
-function findObstacle(bytes: Uint8Array, dir: string, kept: readonly Right[]): string | undefined {
+/** What an authority knows without its key. */
+export interface Records extends AuthorityRoots, ReturnType<typeof readDelegated> {
+  readonly dir: string;
+  readonly issued: readonly IssuedCertificate[];
+  readonly issuedByKey: ReadonlyMap<NodeId, readonly IssuedCertificate[]>;
+  readonly revoked: RevocationHistory;
+}
+
+export function readRecords(dir: string): Records {
+  const roots = readAuthorityRoots(dir);
+  const issued = readIssued(dir);
+  const revoked = readRevocationHistory(dir, readAuthorityRevocations(dir));
+  const issuedByKey = Map.groupBy(issued, ({ peer }) => peer);
+  return { dir, ...roots, ...readDelegated(dir), issued, issuedByKey, revoked };
+}
+
+/** Why the authority does not stand by the certificate; undefined if it does. */
+export function findObstacle(
+  bytes: Uint8Array,
+  records: Records,
+  kept: readonly Right[],
+): string | undefined {
+  const { dir, roots, retired } = records;
   const certificate = readCertificate(bytes);
-  const authority = readAuthorityId(dir);
-  if (certificate?.authority !== authority) {
+  if (certificate === undefined || ![...roots, ...retired].includes(certificate.authority)) {
     return (
       `it was not issued by the authority in ${dir}. To move it from another authority of yours, ` +
       `give that one's directory with --from; otherwise ${ISSUE_ANEW}`
     );
   }
-  if (!verifyEnvelope(bytes, authority, new KeyVerifier())) {
+  if (!verifyEnvelope(bytes, certificate.authority, new KeyVerifier())) {
     return `its certificate was changed after it was signed; ${ISSUE_ANEW}`;
   }
-  const ofKey = readIssued(dir).filter(({ peer }) => peer === certificate.peer);
-  const later = ofKey.slice(ofKey.findIndex(({ serial }) => serial === certificate.serial) + 1);
-  return findRevocation(certificate, later, dir) ?? findWithdrawnRight(certificate, later, kept);
+  const ofKey = records.issuedByKey.get(certificate.peer) ?? [];
+  const at = ofKey.findIndex(({ serial }) => serial === certificate.serial);
+  // The key of a dropped root may have been found since.
+  if (retired.includes(certificate.authority) && !isRecorded(certificate, bytes, ofKey[at])) {
+    return `its root was replaced, and the authority has no record of it; ${ISSUE_ANEW}`;
+  }
+  const later = ofKey.slice(at + 1);
+  return (
+    findRevocation(certificate, later, records) ?? findWithdrawnRight(certificate, later, kept)
+  );
+}
+
+function isRecorded(
+  certificate: Certificate,
+  bytes: Uint8Array,
+  entry?: IssuedCertificate,
+): boolean {
+  if (entry?.certificate !== undefined) return entry.certificate === toBase64(bytes);
+  return entry?.name === certificate.name && isDeepStrictEqual(entry.rights, rightsOf(certificate));
 }
 
 /** An earlier copy of a revoked identity has the same key, so later certificates count, too. */
 function findRevocation(
-  { name, serial, notAfter }: Certificate,
+  { name, serial, notBefore, notAfter }: Certificate,
   later: readonly IssuedCertificate[],
-  dir: string,
+  { revoked: { entries, completeAfter } }: Records,
 ): string | undefined {
-  const { entries, completeAfter } = readRevocationHistory(dir, readAuthorityRevocations(dir));
-  const serials = new Set([serial, ...later.map((issued) => issued.serial)]);
-  const entry = entries.find((revoked) => serials.has(revoked.serial));
+  const own = [serial, ...later.map((issued) => issued.serial)];
+  const serials = new Set([...own, ...own.map(originEntry)]);
+  const entry = entries.find(
+    (revoked) =>
+      serials.has(revoked.serial) ||
+      (revoked.serial === nameEntry(name) && revoked.revokedAt >= notBefore),
+  );
   if (entry !== undefined) {
     return `"${name}" was revoked at ${formatUtc(entry.revokedAt)}; ${ISSUE_ANEW}`;
   }
@@ -64,6 +116,11 @@ function findRevocation(
     `the revocation list, so the authority no longer knows whether it was revoked; ${ISSUE_ANEW}, and ` +
     'the rights that "grapevine ca inspect" shows for this one'
   );
+}
+
+/** When an entry with one of these serials was revoked. */
+export function revokedAt({ revoked }: Records, ...serials: readonly string[]): number | undefined {
+  return revoked.entries.find(({ serial }) => serials.includes(serial))?.revokedAt;
 }
 
 /** An earlier copy must not bring back what a renewal has taken away. */

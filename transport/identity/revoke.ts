@@ -5,7 +5,12 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
+import { isLabel } from "../../core/names.ts";
+import type { Signer } from "../../core/seams.ts";
+import { covers } from "../../core/trust/patterns.ts";
 import {
+  nameEntry,
+  originEntry,
   REVOCATIONS_MAX,
   type RevocationList,
   type RevokedCertificate,
@@ -15,15 +20,16 @@ import {
 import { openAuthority } from "./authority.ts";
 import {
   base64Field,
-  FILE_VERSION,
+  base64List,
   invalid,
-  message,
   parseIdentityFile,
+  readDocument,
   readSecretFile,
   toBase64,
-  writeSecretFile,
+  writeDocument,
 } from "./files.ts";
-import { type IssuedCertificate, readIssued, recordSigning } from "./ledger.ts";
+import { type IssuedCertificate, readDelegated, readIssued, recordSigning } from "./ledger.ts";
+import { openFormerAuthorities } from "./rotation.ts";
 
 const LIST_FILE = "revocations.json";
 const REMEDY = 'create one with "grapevine ca revoke"';
@@ -34,25 +40,41 @@ export interface RevokeRequest {
   readonly passphrase: string | undefined;
   /** All certificates of the node that are still valid, or a single one. */
   readonly target: { readonly name: string } | { readonly serial: string };
+  /** For an invite: also revoke the hosts that have enrolled with it. */
+  readonly withHosts?: boolean;
+}
+
+/** An entry of the list that is not the serial of a node's certificate. */
+interface FurtherEntry {
+  readonly serial: string;
+  readonly notAfter: number;
+  readonly what: string;
 }
 
 /** Adds to the authority's list. Throws `not_found`, and the errors of openAuthority. */
-export function revokeCertificates({ dir, passphrase, target }: RevokeRequest): {
+export function revokeCertificates(request: RevokeRequest): {
   /** The signed list. */
   readonly path: string;
   readonly revoked: readonly IssuedCertificate[];
+  /** Issuers, invites and what issuers have signed, in words. */
+  readonly alsoRevoked: readonly string[];
 } {
+  const { dir, passphrase, target } = request;
   const { trustDomain, signer } = openAuthority(dir, passphrase);
   const path = join(dir, LIST_FILE);
   const previous = readAuthorityRevocations(dir);
   const now = Date.now();
   const kept = (previous?.entries ?? []).filter(({ notAfter }) => notAfter > now);
   const known = new Set(kept.map(({ serial }) => serial));
+  const isOpen = ({ serial, notAfter }: Omit<FurtherEntry, "what">) =>
+    notAfter > now && !known.has(serial);
   const [field, value] = Object.entries(target)[0] as ["name" | "serial", string];
-  const revoked = readIssued(dir).filter(
-    (issued) => issued[field] === value && issued.notAfter > now && !known.has(issued.serial),
-  );
-  if (revoked.length === 0) {
+  const meant = readIssued(dir).filter((issued) => issued[field] === value);
+  const revoked = meant.filter(isOpen).map(({ certificate: _, ...issued }) => issued);
+  // A name may have been given out again since it was last revoked.
+  known.delete(nameEntry(value));
+  const further = findFurther(request, meant).filter(isOpen);
+  if (revoked.length + further.length === 0) {
     throw new GrapevineError(
       "not_found",
       `${dir} has issued no certificate with the ${field} "${value}" that is still valid and not ` +
@@ -61,7 +83,11 @@ export function revokeCertificates({ dir, passphrase, target }: RevokeRequest): 
   }
   const entries: readonly RevokedCertificate[] = [
     ...kept,
-    ...revoked.map(({ serial, notAfter }) => ({ serial, revokedAt: now, notAfter })),
+    ...[...revoked, ...further].map(({ serial, notAfter }) => ({
+      serial,
+      revokedAt: now,
+      notAfter,
+    })),
   ];
   if (entries.length > REVOCATIONS_MAX) {
     throw new GrapevineError(
@@ -72,17 +98,66 @@ export function revokeCertificates({ dir, passphrase, target }: RevokeRequest): 
   }
   // Also greater if the file of the last list was lost.
   const number = Math.max(now, (previous?.number ?? 0) + 1);
-  const list = signRevocations({ trustDomain, number, entries }, signer);
-  const document = { grapevine: "revocations", version: FILE_VERSION, list: toBase64(list) };
+  const signBy = (root: Signer) =>
+    toBase64(signRevocations({ trustDomain, number, entries }, root));
+  // Agents look for a certificate in the list of its own root.
+  const former = openFormerAuthorities(dir, passphrase).map((authority) =>
+    signBy(authority.signer),
+  );
   recordSigning(dir, previous, { number, entries });
-  try {
-    writeSecretFile(path, `${JSON.stringify(document, null, 2)}\n`);
-  } catch (cause) {
-    throw new GrapevineError("data_dir_invalid", `cannot write ${path}: ${message(cause)}`, {
-      cause,
+  writeDocument(path, "revocations", {
+    list: signBy(signer),
+    ...(former.length > 0 && { former }),
+  });
+  return { path, revoked, alsoRevoked: further.map(({ what }) => what) };
+}
+
+/** Issuers renew without the authority, so these entries last as long as any issuer or invite does. */
+function findFurther(
+  { dir, target, withHosts }: RevokeRequest,
+  nodes: readonly IssuedCertificate[],
+): FurtherEntry[] {
+  const { issuers, invites } = readDelegated(dir);
+  const notAfter = [...issuers, ...invites].reduce(
+    (last, each) => Math.max(last, each.notAfter),
+    0,
+  );
+  const { name, serial }: { name?: string; serial?: string } = target;
+  const isCovered = (host: string) => issuers.some(({ names }) => covers(names, host));
+  const invite = invites.find((each) => each.serial === serial);
+  if (withHosts === true && invite === undefined) {
+    throw new GrapevineError("invalid_argument", "--with-hosts needs the --serial of an invite");
+  }
+  const meant = issuers.filter((issuer) => issuer.name === name || issuer.serial === serial);
+  const entries = [...new Map(meant.map((issuer) => [issuer.key, issuer.name]))].map(
+    ([key, whose]) => ({
+      serial: originEntry(key),
+      notAfter,
+      what: `the issuer ${whose}, and every certificate that it has signed`,
+    }),
+  );
+  if (invite !== undefined) {
+    entries.push({
+      serial: invite.serial,
+      notAfter: invite.notAfter,
+      what: `the invite for ${invite.names}`,
     });
   }
-  return { path, revoked };
+  if (name !== undefined && isLabel(name) && isCovered(name)) {
+    entries.push({
+      serial: nameEntry(name),
+      notAfter,
+      what: `whatever issuers have signed for ${name}`,
+    });
+  }
+  if (serial !== undefined && (withHosts === true || nodes.some((node) => isCovered(node.name)))) {
+    entries.push({
+      serial: originEntry(serial),
+      notAfter,
+      what: "whatever issuers have signed because of it",
+    });
+  }
+  return entries;
 }
 
 /** The newest list of the authority in `dir`; undefined if it has revoked nothing. */
@@ -97,4 +172,11 @@ export function readRevocationFile(path: string): Uint8Array {
   const list = base64Field(parseIdentityFile(path, bytes, "revocations", REMEDY)["list"]);
   if (list !== undefined && readRevocations(list) !== undefined) return list;
   throw invalid(path, "its list is malformed", REMEDY);
+}
+
+/** The same entries as signed by the authority's former roots, the oldest first. */
+export function readFormerRevocations(path: string): readonly Uint8Array[] {
+  const lists = base64List(readDocument(path, "revocations", REMEDY)["former"] ?? []);
+  if (lists !== undefined) return lists;
+  throw invalid(path, "its lists for former roots are malformed", REMEDY);
 }

@@ -58,6 +58,8 @@ export class KeySigner implements Signer {
 type Key = Uint8Array | KeyObject;
 
 export class KeyVerifier implements Verifier {
+  /** Bad signatures in all verifiers of this thread, by which an agent finds members that forge. */
+  static failures = 0;
   readonly #keysMax: number;
   readonly #sodium: Sodium | undefined;
   /** Least recently used first. */
@@ -69,6 +71,12 @@ export class KeyVerifier implements Verifier {
   }
 
   verify(id: NodeId, bytes: Uint8Array, signature: Uint8Array): boolean {
+    const isGood = this.#isGood(id, bytes, signature);
+    if (!isGood) KeyVerifier.failures += 1;
+    return isGood;
+  }
+
+  #isGood(id: NodeId, bytes: Uint8Array, signature: Uint8Array): boolean {
     if (signature.length !== SIGNATURE_BYTES) return false;
     const key = this.#keyOf(id);
     if (key === undefined) return false;

@@ -6,10 +6,11 @@
 import type { Socket } from "node:net";
 import { BATCH_BYTES_MAX } from "../../core/link/config.ts";
 import type { CloseReason, LinkChannel } from "../../core/seams.ts";
+import { isNewer, readCertificate } from "../../core/trust/certificate.ts";
 import type { NodeId } from "../../core/types.ts";
 import { isLoopback } from "../addresses.ts";
 import type { CipherStates } from "../crypto/cipher-state.ts";
-import type { PeerVerdict } from "../identity/peer-check.ts";
+import { type PeerVerdict, REFUSED_CERTIFICATES_MAX } from "../identity/peer-check.ts";
 import { SealedSocket } from "./sealed-socket.ts";
 import { MESSAGE, PAYLOAD_BYTES_MAX } from "./sealing.ts";
 
@@ -76,6 +77,7 @@ export class SealedChannel implements LinkChannel {
   readonly #options: SealedChannelOptions;
   readonly #socket: SealedSocket;
   #certificate: Uint8Array;
+  #refusedCertificates = 0;
   #phase: "settling" | "open" | "over" = "settling";
   #expiresWallMs: number;
   #parts: Buffer[] = [];
@@ -209,9 +211,20 @@ export class SealedChannel implements LinkChannel {
 
   #onCertificate(certificate: Buffer): void {
     const verdict = this.#options.check(certificate);
-    // An invalid certificate, or one that expires earlier, is ignored; the accepted one stays valid
-    // until it expires.
-    if (!verdict.ok || verdict.expiresWallMs < this.#expiresWallMs) return;
+    // An invalid or older certificate is ignored; the accepted one stays valid until it expires.
+    if (!verdict.ok) {
+      this.#refusedCertificates += 1;
+      if (this.#refusedCertificates < REFUSED_CERTIFICATES_MAX) return;
+      this.#socket.destroy({
+        kind: "rejected",
+        detail: "too many of its certificates were refused",
+      });
+      return;
+    }
+    // A newer one may be shorter, and must replace the other all the same: it may have another root.
+    const [offered, accepted] = [readCertificate(certificate), readCertificate(this.#certificate)];
+    const isLater = offered !== undefined && accepted !== undefined && isNewer(offered, accepted);
+    if (!isLater && verdict.expiresWallMs < this.#expiresWallMs) return;
     this.#certificate = Buffer.from(certificate);
     this.#expiresWallMs = verdict.expiresWallMs;
   }

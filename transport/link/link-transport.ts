@@ -415,6 +415,9 @@ class TcpLinkTransport implements RunningLinkTransport {
         check: (certificate) => this.#options.check(peer, certificate),
         onOpened: () => {
           this.#channels.add(channel);
+          // The handshake may have begun before a renewal.
+          const { certificate } = this.#identity;
+          if (certificate !== this.#options.certificate) channel.sendCertificate(certificate);
           resolve();
           listener.onOpened(channel, attempt);
         },

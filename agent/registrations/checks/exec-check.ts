@@ -27,6 +27,7 @@ export function checkExec(
         stdio: ["ignore", "pipe", "pipe"],
         env: {
           ...process.env,
+          GRAPEVINE_INVITE: undefined,
           GRAPEVINE_SERVICE: task.service,
           GRAPEVINE_INSTANCE: task.instance,
           GRAPEVINE_ADDRESS: describeTarget(task.target),

@@ -56,6 +56,12 @@ const WORKLOADS: LocalNode["workloads"] = {
   remove: async () => {},
 };
 
+const IDENTITY: LocalNode["identity"] = {
+  request: () => new Uint8Array(),
+  export: () => ({ trustDomain: "example.org", roots: [], histories: [], certificates: [] }),
+  install: async () => ({ roots: [], rootsProblem: "", certificates: [] }),
+};
+
 const SINK = { write: () => undefined, flush: async () => undefined };
 
 export function createFakeNode() {
@@ -69,6 +75,7 @@ export function createFakeNode() {
   const view = fakeView(since);
   const node: LocalNode = {
     settled: async () => {},
+    identity: IDENTITY,
     policies: fakePolicies(() => view),
     events: new EventBus(() => clock.wall()),
     log,

@@ -19,7 +19,7 @@ function registerBeside(holder: MemberView) {
     maintenance: { covers: () => false },
   };
   const registration = { namespace: "default", name: "web", id: "one" } as Registration;
-  return createLocalNode({ parts } as unknown as Agent).register(registration);
+  return createLocalNode({ parts, certificates: {} } as unknown as Agent).register(registration);
 }
 
 describe("an instance id that a suspected member holds", () => {

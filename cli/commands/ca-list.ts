@@ -1,0 +1,58 @@
+/** `grapevine ca list`: shows what an authority has signed. */
+import { RIGHTS } from "../../core/trust/patterns.ts";
+import type { Listed } from "../../transport/identity/listing.ts";
+import { authorityDir, CA_FLAG, isoDate } from "../authority.ts";
+import type { Command } from "../command.ts";
+import { print } from "../output.ts";
+import { formatTable, type TableColumn } from "../text-table.ts";
+
+const COLUMNS: readonly TableColumn<Listed>[] = [
+  { title: "NAME", cell: ({ name }) => name },
+  {
+    title: "KIND",
+    cell: ({ kind, isReusable }) => (isReusable === true ? "reusable invite" : kind),
+  },
+  { title: "STATUS", cell: ({ status }) => status },
+  { title: "VALID UNTIL", cell: ({ notAfter }) => `${isoDate(notAfter).slice(0, 16)}Z` },
+  { title: "SERIAL", cell: ({ serial }) => serial },
+  { title: "REGION", cell: ({ regions }) => regions.join(",") },
+  { title: "RIGHTS", cell: describeRights },
+];
+
+export const command: Command = {
+  path: ["ca", "list"],
+  summary: "list the certificates, issuers and invites that an authority has signed",
+  details:
+    "Needs no passphrase. What issuers have signed is not known to the authority; " +
+    "`grapevine identity export --all` has it.",
+  positionals: [],
+  flags: [
+    CA_FLAG,
+    { name: "all", kind: "switch", summary: "include those that have expired or were renewed" },
+  ],
+  examples: ["grapevine ca list", "grapevine ca list --ca ./ca --all --json"],
+  async run(call) {
+    const { listSigned } = await import("../../transport/identity/listing.ts");
+    const rows = listSigned(authorityDir(call)).filter(
+      ({ status, notAfter }) =>
+        call.values.has("all") || (status !== "renewed" && notAfter > Date.now()),
+    );
+    const shown = rows.map(({ notBefore, notAfter, revokedAt, ...row }) => ({
+      ...row,
+      notBefore: isoDate(notBefore),
+      notAfter: isoDate(notAfter),
+      revokedAt: revokedAt === null ? null : isoDate(revokedAt),
+    }));
+    return print(call, shown, () => formatTable(rows, COLUMNS, call.terminal.style));
+  },
+};
+
+function describeRights({ rights, names }: Listed): string {
+  if (rights === null) return "not recorded";
+  const isDefault = rights.workloads.join() === rights.services.join();
+  const granted = RIGHTS.filter((right) =>
+    right === "workloads" ? !isDefault : rights[right].length > 0,
+  );
+  const words = granted.map((right) => `${right}=${rights[right].join(",") || "none"}`);
+  return [...(names ? [`names=${names.join(",")}`] : []), ...words].join(" ") || "none";
+}

@@ -1,0 +1,50 @@
+/** `grapevine identity export`: writes the certificates that are in use, for their renewal. */
+
+import type { CertificateFile } from "../../transport/identity/certificate-file.ts";
+import { outputFlag } from "../authority.ts";
+import type { Command } from "../command.ts";
+import { print } from "../output.ts";
+import { outputFile } from "../output-file.ts";
+
+type Exported = Pick<CertificateFile, "trustDomain" | "roots"> &
+  Record<"histories" | "certificates", readonly string[]>;
+
+export const command: Command = {
+  path: ["identity", "export"],
+  summary: "write the certificate of this agent, or of all members, to a file",
+  details:
+    "The file is for `grapevine ca renew` and `grapevine ca inspect`. It contains no private key.",
+  positionals: [],
+  flags: [
+    { name: "all", kind: "switch", summary: "all members, including those that are away" },
+    outputFlag("file to write"),
+  ],
+  examples: ["grapevine identity export --all -o fleet.crt"],
+  async run(call) {
+    const { terminal, values } = call;
+    const { refuseOverwriting, writeCertificateFile } = await import(
+      "../../transport/identity/certificate-file.ts"
+    );
+    const output = values.one("output") ?? "";
+    const path = outputFile("certificates", output, terminal.folder);
+    refuseOverwriting(path, "certificates");
+    const exported = (await call
+      .agent()
+      .get(`/v1/certificates?of=${values.has("all") ? "all" : "self"}`)) as Exported;
+    const decoded = (texts: readonly string[]) => texts.map((text) => Buffer.from(text, "base64"));
+    const certificates = decoded(exported.certificates);
+    writeCertificateFile(path, {
+      ...exported,
+      histories: decoded(exported.histories),
+      certificates,
+    });
+    const count = certificates.length;
+    return print(
+      call,
+      { path, certificates: count },
+      () =>
+        `exported ${count} ${count === 1 ? "certificate" : "certificates"}\n` +
+        `next, at the authority: grapevine ca renew ${output} -o renewed.crt\n`,
+    );
+  },
+};

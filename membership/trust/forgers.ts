@@ -1,0 +1,74 @@
+/**
+ * Finds members that send bad signatures. No honest agent does, because it verifies whatever it forwards.
+ * Failures are counted in the verifier, so that every kind of record is covered.
+ */
+import { TokenBucket } from "../../core/rate/token-bucket.ts";
+import type { Millis, NodeId } from "../../core/types.ts";
+
+/** Bad signatures that are tolerated from one member. */
+const FORGERIES = { perMs: 1 / 1_000, burst: 20 };
+const MUTE_MS = 10_000;
+/** A muted member's packets still cost their decryption, so its connection is closed after so many. */
+const MUTED_PACKETS_MAX = 100;
+/** How long a member is named after its last bad signature. */
+const NAMED_MS = 5 * 60_000;
+const FORGERS_MAX = 256;
+
+interface Forger {
+  readonly bucket: TokenBucket;
+  count: number;
+  lastAt: Millis;
+  /** Undefined if it was never muted. */
+  mutedUntil: number | undefined;
+  dropped: number;
+}
+
+export class Forgers {
+  readonly #forgers = new Map<NodeId, Forger>();
+  /** Returns how many signatures have been bad on this node so far. */
+  readonly failures: () => number;
+
+  constructor(failures: () => number) {
+    this.failures = failures;
+  }
+
+  /** What to do with a packet of the peer. */
+  screen(peer: NodeId, now: Millis): "read" | "drop" | "hang up" {
+    const forger = this.#forgers.get(peer);
+    if (forger?.mutedUntil === undefined || now >= forger.mutedUntil) return "read";
+    forger.dropped += 1;
+    return forger.dropped % MUTED_PACKETS_MAX === 0 ? "hang up" : "drop";
+  }
+
+  /** Returns true if the peer is muted from now on. */
+  blame(peer: NodeId, count: number, now: Millis): boolean {
+    const known = this.#forgers.get(peer);
+    const forger: Forger =
+      known !== undefined && now - known.lastAt < NAMED_MS
+        ? known
+        : {
+            bucket: new TokenBucket(FORGERIES, now),
+            count: 0,
+            lastAt: now,
+            mutedUntil: undefined,
+            dropped: 0,
+          };
+    this.#forgers.delete(peer);
+    this.#forgers.set(peer, forger);
+    if (this.#forgers.size > FORGERS_MAX) {
+      this.#forgers.delete(this.#forgers.keys().next().value as NodeId);
+    }
+    forger.count += count;
+    forger.lastAt = now;
+    if (forger.bucket.take(count, FORGERIES, now)) return false;
+    forger.mutedUntil = now + MUTE_MS;
+    return true;
+  }
+
+  /** The members that were muted recently, with the number of their bad signatures. */
+  named(now: Millis): { readonly peer: NodeId; readonly count: number }[] {
+    return [...this.#forgers]
+      .filter(([, { mutedUntil, lastAt }]) => mutedUntil !== undefined && now - lastAt < NAMED_MS)
+      .map(([peer, { count }]) => ({ peer, count }));
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * Sits between the control transport and the control loop. It takes the packets about certificates and
+ * roots, and keeps those of forgers from being read at all.
+ */
+import type { Clock, CloseReason, ControlListener, ControlTransport } from "../../core/seams.ts";
+import type { NodeId } from "../../core/types.ts";
+import type { Forgers } from "./forgers.ts";
+
+/** The first byte of these packets; the control loop numbers its own from 1. */
+const TRUST_PACKET = 16;
+
+export interface TrustListener {
+  onPeerUp(peer: NodeId): void;
+  onPeerDown(peer: NodeId): void;
+  onPacket(peer: NodeId, packet: Uint8Array): void;
+  /** A handshake has failed on a certificate, that of either side. */
+  onRejected(address: string, reason: CloseReason): void;
+  onMuted(peer: NodeId): void;
+}
+
+export function sendTrustPacket(
+  transport: ControlTransport,
+  peer: NodeId,
+  packet: Uint8Array,
+): void {
+  const whole = new Uint8Array(packet.length + 1);
+  whole[0] = TRUST_PACKET;
+  whole.set(packet, 1);
+  transport.send(peer, whole);
+}
+
+/** Returns the listener for the transport, which passes the rest on to `loop`. */
+export function interceptControl(
+  loop: ControlListener,
+  transport: ControlTransport,
+  trust: TrustListener,
+  forgers: Forgers,
+  clock: Clock,
+): ControlListener {
+  const isHeard = (peer: NodeId) => {
+    const verdict = forgers.screen(peer, clock.now());
+    if (verdict === "hang up") transport.hangUp(peer);
+    return verdict === "read";
+  };
+  const blame = (peer: NodeId, failuresBefore: number) => {
+    const count = forgers.failures() - failuresBefore;
+    if (count > 0 && forgers.blame(peer, count, clock.now())) trust.onMuted(peer);
+  };
+  return {
+    onConnected: (peer, certificate, address) => {
+      loop.onConnected(peer, certificate, address);
+      trust.onPeerUp(peer);
+    },
+    onDisconnected: (peer, reason) => {
+      trust.onPeerDown(peer);
+      loop.onDisconnected(peer, reason);
+    },
+    onDialFailed: (address, expected, reason) => {
+      loop.onDialFailed(address, expected, reason);
+      if (reason.kind === "rejected") trust.onRejected(address, reason);
+    },
+    onPacket: (peer, packet) => {
+      if (!isHeard(peer)) return;
+      const failures = forgers.failures();
+      if (packet[0] === TRUST_PACKET) trust.onPacket(peer, packet.subarray(1));
+      else loop.onPacket(peer, packet);
+      blame(peer, failures);
+    },
+    onPublished: (topic, from, message) => {
+      if (!isHeard(from)) return "ignore";
+      const failures = forgers.failures();
+      const verdict = loop.onPublished(topic, from, message);
+      blame(from, failures);
+      return verdict;
+    },
+  };
+}
