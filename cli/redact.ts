@@ -11,6 +11,8 @@ const SECRET_NAME = /pass|secret|token|credential|authorization|cookie|private/i
 const SECRET_TEXT = /\b(pass(?:word)?|secret|token|authorization|cookie)(["']?\s*[=:]\s*)\S+/gi;
 /** Fields whose content comes from the client. */
 const REQUEST_FIELDS: ReadonlySet<string> = new Set(["path", "authority", "key", "remote"]);
+/** The errors of routes and access policies quote the request. */
+const QUOTED_PATH = /\b([A-Z]+) \/\S*/g;
 const ADDRESS =
   /(?<![\w.:])(?:\d{1,3}(?:\.\d{1,3}){3}|\[?[0-9a-f]{0,4}(?::[0-9a-f]{0,4}){2,7}\]?)/gi;
 
@@ -21,6 +23,7 @@ export class Redaction {
   of(value: unknown, name = ""): unknown {
     if (typeof value === "string") {
       const isHidden = SECRET_NAME.test(name) || REQUEST_FIELDS.has(name);
+      if (name === "errorMessage") return this.text(value.replace(QUOTED_PATH, `$1 ${LEFT_OUT}`));
       return isHidden && value !== "" ? LEFT_OUT : this.text(value);
     }
     if (Array.isArray(value)) return value.map((item) => this.of(item, name));

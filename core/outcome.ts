@@ -2,8 +2,10 @@
  * How a request ended in the eyes of its caller. History, metrics and traces all ask here, so that
  * they agree with each other and with what clients count.
  */
+
 import { isRequestErrorCode, REQUEST_ERRORS } from "./errors.ts";
 import { DEADLINE_EXCEEDED, GRPC_EVIDENCE, grpcStatusName, UNIMPLEMENTED } from "./grpc-codes.ts";
+import { HIDDEN_PATH } from "./privacy.ts";
 import type { AttemptRecord, DecisionRecord } from "./record.ts";
 
 /** A client that gives up earlier has lost interest; one that waited this long has timed out. */
@@ -61,4 +63,9 @@ export function actorMethodOf({ kind, method, path, status, error }: DecisionRec
   if (kind === "actor") return ACTOR_METHOD.test(method) ? method : "";
   const last = path.slice(path.lastIndexOf("/") + 1);
   return status !== 404 && error === null && ACTOR_METHOD.test(last) ? last : "";
+}
+
+/** The template that a DataPolicy has recorded in place of the path; "" without one. */
+export function templateOf({ kind, dataPolicy, path }: DecisionRecord): string {
+  return kind === "http" && dataPolicy !== null && path !== HIDDEN_PATH ? path : "";
 }

@@ -8,7 +8,7 @@ import type { Recorded } from "./records.ts";
 import type { NodeId, WallMillis } from "./types.ts";
 
 /** The width of a row. */
-export const VALUES = 21;
+export const VALUES = 22;
 export const NUMBERS = 15;
 /** Rows that are allocated together: a quiet agent needs few. */
 const PAGE_ROWS = 500;
@@ -117,6 +117,7 @@ export function writeValues(record: DecisionRecord, values: unknown[], at: numbe
   values[at + 18] = attempt.breaker;
   values[at + 19] = record.route;
   values[at + 20] = record.grpcStatus;
+  values[at + 21] = record.dataPolicy;
 }
 
 export function writeNumbers(record: DecisionRecord, numbers: Float64Array, at: number): void {
@@ -163,6 +164,7 @@ export function readRecord(
     port: number(2),
     route: values[at + 19] as DecisionRecord["route"],
     settings: values[at + 10] as string | null,
+    dataPolicy: values[at + 21] as string | null,
     named: null,
     key: values[at + 11] as string | null,
     viewVersion: number(3),

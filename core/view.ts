@@ -35,6 +35,10 @@ export interface MemberView {
   readonly link: string;
   readonly zone: string;
   readonly region: string;
+  /** The region in its certificate, unlike `region`, which it may have chosen itself; "" without one. */
+  readonly certifiedRegion?: string;
+  /** The kinds of policy that it has announced, separated by commas. */
+  readonly kinds?: string | undefined;
   readonly epoch: number;
   readonly incarnation: number;
   /** The member's version of Grapevine. */

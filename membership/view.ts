@@ -13,6 +13,7 @@
  */
 
 import { serviceKey } from "../core/names.ts";
+import { readKeptCertificate } from "../core/trust/certificate.ts";
 import type { Millis, NodeId, ServiceKey, ServiceProtocol } from "../core/types.ts";
 import {
   compareInstances,
@@ -337,6 +338,10 @@ function memberView(row: ViewedRow, document: OwnerDocument | undefined): Member
     link: document?.link ?? "",
     zone: document?.zone ?? "",
     region: document?.region ?? "",
+    certifiedRegion: document?.region
+      ? (readKeptCertificate(document.certificate)?.region ?? "")
+      : "",
+    kinds: document?.kinds,
     epoch: row.epoch,
     incarnation: row.incarnation,
     version: document?.version ?? "",

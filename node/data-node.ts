@@ -28,6 +28,8 @@ import { Admission, type AdmissionSnapshot } from "../policies/admission.ts";
 import { FaultInjection } from "../policies/faults/injection.ts";
 import { RateLimits } from "../policies/limits/rate-limits.ts";
 import type { LimitPortions } from "../policies/limits/thread-portions.ts";
+import { DataPolicies } from "../policies/privacy/data-policies.ts";
+import { Residency } from "../policies/privacy/residency.ts";
 import { CompiledRouting } from "../policies/routes/routing.ts";
 import { createRoutingPolicies } from "../policies/routing.ts";
 import { SettingsTable } from "../policies/services/settings.ts";
@@ -90,6 +92,7 @@ export class DataNode<Instance extends LocalInstance> {
   /** At each instance, in all threads. */
   readonly inFlight: InFlight<Instance>;
   readonly access: AccessControl;
+  readonly privacy: DataPolicies;
   readonly inboundPolicies: InboundPolicies;
   readonly callers: Callers;
   readonly services: Services;
@@ -113,6 +116,12 @@ export class DataNode<Instance extends LocalInstance> {
     this.#chains = new CallChains(options.shared);
     this.#splits = random.fork("splits");
     this.#routing = new CompiledRouting([], this.#splits);
+    const { namespace = DEFAULT_NAMESPACE } = settings;
+    this.privacy = new DataPolicies({
+      view: options.view,
+      routing: () => this.#routing,
+      namespace,
+    });
     this.access = new AccessControl(
       (report) => listener.onAccess?.(report),
       (service, caller) => listener.onCaller?.(service, caller),
@@ -127,8 +136,7 @@ export class DataNode<Instance extends LocalInstance> {
     this.limits = this.#createLimits(options);
     this.admission = this.#createAdmission(options);
     this.faults = createFaults(options);
-    // They apply in this order.
-    this.inboundPolicies = new InboundPolicies([this.access, this.limits, this.admission]);
+    this.inboundPolicies = this.#createInboundPolicies(self);
     this.gate = new Gate<Instance>({
       inboundPolicies: this.inboundPolicies,
       chains: this.#chains,
@@ -198,9 +206,17 @@ export class DataNode<Instance extends LocalInstance> {
     this.#routing = new CompiledRouting(documents, this.#splits, this.#routing);
     this.#serviceSettings = new SettingsTable(documents, this.#serviceSettings);
     this.services.reconfigure(this.#serviceSettings.hasKeys);
+    this.privacy.compile(documents);
     this.inboundPolicies.compile(documents);
     this.faults.compile(documents);
     this.gate.connections.reconsider(this.inboundPolicies);
+  }
+
+  #createInboundPolicies(self: NodeId): InboundPolicies {
+    const residency = new Residency(this.privacy, self, (agent) => this.callers.regionOf(agent));
+    this.access.privacy = this.privacy;
+    // They apply in this order.
+    return new InboundPolicies([residency, this.access, this.limits, this.admission]);
   }
 
   #createLimits({ clock, exchange, shared, view }: DataNodeOptions<Instance>): RateLimits {
@@ -233,6 +249,7 @@ export class DataNode<Instance extends LocalInstance> {
       clock,
       random: random.fork("requests"),
       policies: this.routingPolicies,
+      privacy: this.privacy,
       callerOf: (workload) => this.callers.identify(self, workload),
       services: this.services,
       view,

@@ -10,6 +10,7 @@ import { ActorGate } from "../core/actors/gate.ts";
 import type { Gate } from "../core/inbound/gate.ts";
 import type { Links } from "../core/link/links.ts";
 import type { OnCall } from "../core/link/mux-owner.ts";
+import { serviceKey } from "../core/names.ts";
 import type { ExternalHost } from "../core/router/external-hosts.ts";
 import type { Requests } from "../core/router/requests.ts";
 import type { Clock } from "../core/seams.ts";
@@ -75,6 +76,7 @@ export class MeshNode<Instance extends LocalInstance> {
   #instances: readonly InstanceEntry[] = [];
   #failing: readonly string[] = [];
   #maintenance: string | undefined;
+  #kinds: string | undefined;
   /** It does not have the mesh's policies yet, so it cannot check its callers. */
   #isUninformed = false;
   #isLeaving = false;
@@ -196,6 +198,15 @@ export class MeshNode<Instance extends LocalInstance> {
     return this.#data.routing;
   }
 
+  get privacy(): DataNode<Instance>["privacy"] {
+    return this.#data.privacy;
+  }
+
+  /** Tells the mesh that this node enforces kinds of policy which earlier releases ignore. Must precede `boot`. */
+  announceKinds(kinds: readonly string[]): void {
+    this.#kinds = kinds.join();
+  }
+
   get serviceSettings(): SettingsTable {
     return this.#data.serviceSettings;
   }
@@ -212,7 +223,9 @@ export class MeshNode<Instance extends LocalInstance> {
 
   #compilePolicies(): void {
     const { externalHosts: former } = this.routing;
+    const offered = this.#offeredActors();
     this.#data.compile(this.policies.enforced());
+    if (JSON.stringify(offered) !== JSON.stringify(this.#offeredActors())) this.#publish();
     const { externalHosts, declarations } = this.routing;
     this.control.setDeclared(declarations);
     if (externalHosts.all.length + former.all.length === 0) return;
@@ -225,11 +238,23 @@ export class MeshNode<Instance extends LocalInstance> {
     this.#publish();
   }
 
+  /** A host outside the regions of a type stays out of its ring, so that no key belongs to it. */
+  #offeredActors(): readonly InstanceEntry[] {
+    const { privacy, callers } = this.#data;
+    const entries = this.actors.hostings.entries();
+    if (!privacy.hasRegions) return entries;
+    const region = callers.regionOf(this.#settings.self);
+    return entries.filter(
+      ({ namespace, name }) =>
+        privacy.rulesOf(serviceKey(namespace, name))?.excluding(region) === undefined,
+    );
+  }
+
   #publish(): void {
     const { name, zone, region, labels, version } = this.#settings;
     const { bind, link } = this.#advertised;
     const { certificate } = this.#data;
-    const all = [...this.#instances, ...this.actors.hostings.entries()];
+    const all = [...this.#instances, ...this.#offeredActors()];
     const instances = this.#isUninformed ? [] : all;
     this.control.setOwn({
       name,
@@ -241,6 +266,7 @@ export class MeshNode<Instance extends LocalInstance> {
       version,
       certificate,
       instances,
+      ...(this.#kinds === undefined ? {} : { kinds: this.#kinds }),
       ...(this.#maintenance === undefined ? {} : { maintenance: this.#maintenance }),
     });
   }
@@ -417,7 +443,7 @@ export class MeshNode<Instance extends LocalInstance> {
   #createActors(
     seams: NodeSeams<Instance>,
     listener: NodeListener,
-    { services, routingPolicies, inboundPolicies, callers }: DataNode<Instance>,
+    { services, routingPolicies, inboundPolicies, callers, privacy }: DataNode<Instance>,
   ): Actors {
     const { flushSoon, actors, clock } = seams;
     return new Actors({
@@ -438,6 +464,7 @@ export class MeshNode<Instance extends LocalInstance> {
       onTimerFailed: (type, key, thrown) => listener.onActorTimerFailed?.(type, key, thrown),
       onProblem: (problem) => listener.onActorProblem?.(problem),
       reference: (definition, key) => actors?.reference(definition, key),
+      privacy,
       gate: new ActorGate({
         self: this.#settings.self,
         clock,

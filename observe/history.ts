@@ -51,7 +51,7 @@ interface FlowDetails {
   /** The service that the caller addressed, and the rule of its route, if a route chose the destination. */
   readonly parent: string;
   readonly rule: string;
-  /** Of calls of gRPC services and actors. */
+  /** Of calls of gRPC services and actors; under a DataPolicy, also a method with its path template. */
   readonly method: string;
   /** Of requests that did not succeed: "503", "gRPC INTERNAL", or an error of the mesh. */
   readonly ending: string;
@@ -262,14 +262,22 @@ function isPlainSuccess({ outcome, status, grpcStatus }: DecisionRecord): boolea
 function detailsOf(record: DecisionRecord): FlowDetails {
   const { route, service, grpcStatus } = record;
   const isCall = record.kind === "actor" || record.attempts[0]?.reason === "actor";
-  if (route === null && grpcStatus === null && !isCall && isPlainSuccess(record)) return PLAIN;
+  const hasDetails = route !== null || grpcStatus !== null || record.dataPolicy !== null || isCall;
+  if (!hasDetails && isPlainSuccess(record)) return PLAIN;
   const isRouted = route !== null && route.backend !== null;
   return {
     parent: isRouted ? service : "",
     rule: isRouted ? (route.rule ?? "") : "",
-    method: isCall ? actorMethodOf(record) : grpcMethodOf(record),
+    method: isCall ? actorMethodOf(record) : grpcMethodOf(record) || endpointOf(record),
     ending: endingOf(record),
   };
+}
+
+/** Such as "GET /users/{id}". Without templates, paths are too many to be counted. */
+function endpointOf(record: DecisionRecord): string {
+  return record.dataPolicy === null || record.kind !== "http"
+    ? ""
+    : `${record.method} ${record.path}`;
 }
 
 function endingOf(record: DecisionRecord): string {

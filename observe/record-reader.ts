@@ -77,6 +77,7 @@ export const readRecord = row<DecisionRecord>({
   settings: orNull(text),
   port: or(number, 0),
   route: orNull(route),
+  dataPolicy: orNull(text),
   named: orNull(text),
   key: orNull(text),
   viewVersion: or(number, 0),

@@ -7,7 +7,7 @@ import { httpMethodsOf } from "../core/actors/http/methods.ts";
 import { isActorService } from "../core/names.ts";
 import type { PolicyDocument } from "../core/policy.ts";
 import type { ServiceKey } from "../core/types.ts";
-import type { ServiceView } from "../core/view.ts";
+import type { MeshView, ServiceView } from "../core/view.ts";
 import { ACTOR_HTTP_PORT } from "../core/view.ts";
 import { BACKEND_TLS_KIND } from "./documents/backend-tls.ts";
 import { type Condition, dated } from "./documents/condition.ts";
@@ -31,6 +31,8 @@ import {
 import { gatewayOf } from "./gateways/listener-sets.ts";
 import { listenersOf, type Problem } from "./gateways/listeners.ts";
 import { secretStatus } from "./gateways/secret-status.ts";
+import { isDataPolicy } from "./privacy/data-policies.ts";
+import { dataPolicyConditions } from "./privacy/status.ts";
 import { reviewOf } from "./review/review.ts";
 import { backendOf, type ResolveBackend } from "./routes/backends.ts";
 import { isRoute, parentService, ROUTE_KINDS, Route } from "./routes/route.ts";
@@ -55,6 +57,7 @@ export interface MeshFacts {
   ports(service: ServiceKey): readonly number[] | undefined;
   /** The service in this agent's view of the mesh. */
   service?(service: ServiceKey): ServiceView | undefined;
+  readonly view?: MeshView;
   hostsOf(gateway: PolicyDocument): GatewayHosts;
   /** Names the gateway agents that may read the Secret, but for which it is not encrypted. */
   excludedFrom(secret: PolicyDocument): readonly string[];
@@ -82,6 +85,9 @@ export function statusOf(
     added.push(verdict(parents === undefined ? undefined : NO_PARENT));
   }
   added.push(...serviceWarnings(document, documents, (service) => facts.service?.(service)));
+  if (isDataPolicy(document) && facts.view !== undefined) {
+    added.push(...dataPolicyConditions(document, facts.view));
+  }
   if (added.length === 0) return status;
   return { ...status, conditions: [...conditions, ...added.map((each) => dated(each, document))] };
 }

@@ -34,6 +34,7 @@ const PROTECTIONS: readonly Protection[] = [
   ofKind(2, "XBackend", "has subjectAltNames", "spec.tls.validation.subjectAltNames.*.type"),
   ofKind(2, "XBackend", "names its port", "spec.port.name"),
   ofKind(2, "XBackend", "has a client certificate", "spec.tls.clientCertificateRef.name"),
+  ofKind(3, "DataPolicy"),
 ];
 
 export const FORMAT_MAX = Math.max(...PROTECTIONS.map(({ format }) => format));

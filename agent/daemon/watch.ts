@@ -52,6 +52,7 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
     readKeptCertificate(node.directory.get(member)?.certificate);
   const observedBy = (member: NodeId) => certificateOf(member)?.observe ?? [];
   const requests = new RequestSearch(records, served, asker, observedBy);
+  requests.mayObserve = (member, record) => node.privacy.mayObserve(member, record);
   const { exporter } = observation;
   if (exporter !== undefined) {
     observation.spread = new TraceSpread(asker, records, (recorded) => exporter.add(recorded));
@@ -74,6 +75,7 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
         faults: node.faults.active,
         settingsOf: (key, parent) => node.serviceSettings.find(key, parent),
         accessOf: (key) => node.access.policiesOf(key),
+        dataOf: (key) => node.privacy.policiesOf(key),
         limitsOf: (key) => node.limits.policiesOf(key),
       }),
   });

@@ -7,6 +7,7 @@ import type { MeshTarget } from "../../core/names.ts";
 import type { Requests } from "../../core/router/requests.ts";
 import type { ServiceKey, ServiceProtocol } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
+import type { DataPolicies } from "../../policies/privacy/data-policies.ts";
 import { type HostPort, isLoopback } from "../../transport/addresses.ts";
 import {
   createHttpListener,
@@ -111,4 +112,9 @@ export function openListener(
   } as const;
   const create = protocol === "tcp" ? createTcpListener : createHttpListener;
   return create({ ...options, mode, guestOf: isGuest ? gateways.guests : undefined });
+}
+
+/** For the log. The client's destination is not known, so the strictest DataPolicy decides. */
+export function redactEvent(event: ListenerEvent, privacy: DataPolicies): ListenerEvent {
+  return "remote" in event ? { ...event, remote: privacy.addressOf(event.remote) } : event;
 }

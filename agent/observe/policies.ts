@@ -10,7 +10,7 @@ import { BREAKER_DEFAULTS } from "../../policies/breaker.ts";
 import type { ActiveFault } from "../../policies/faults/injection.ts";
 import { RETRY_DEFAULTS } from "../../policies/retry.ts";
 import type { CompiledRouting } from "../../policies/routes/routing.ts";
-import { describeAccess, describeLimit, describeRule } from "./policy-words.ts";
+import { describeAccess, describeData, describeLimit, describeRule } from "./policy-words.ts";
 
 type Policies = ServiceDetail["policies"];
 
@@ -21,6 +21,7 @@ export interface PolicyTables {
   /** The AccessPolicy objects that select the service. */
   accessOf(service: ServiceKey): readonly PolicyDocument[];
   limitsOf(service: ServiceKey): readonly PolicyDocument[];
+  dataOf?(service: ServiceKey): readonly PolicyDocument[];
 }
 
 /** Its routes, what protects it, what its parents add, and then its settings. */
@@ -54,6 +55,10 @@ function protectionRows(service: ServiceKey, tables: PolicyTables): Policies {
       .flatMap(describeAccess)
       .map((value) => ({ name: "Access", value })),
     ...tables.limitsOf(service).map((limit) => ({ name: "Limit", value: describeLimit(limit) })),
+    ...(tables.dataOf?.(service) ?? []).map((policy) => ({
+      name: "Data",
+      value: describeData(policy),
+    })),
     ...faults.map(({ name, effect }) => ({ name: "Fault", value: `Fault ${name}: ${effect}` })),
   ];
 }

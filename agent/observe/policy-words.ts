@@ -1,9 +1,11 @@
 /** Single rules of policies, in words. */
+
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { formatShare } from "../../observe/format.ts";
 import { rulesOf } from "../../policies/access/rules.ts";
 import type { RateLimitSpec } from "../../policies/limits/rate-limits.ts";
+import { specOf } from "../../policies/privacy/data-rules.ts";
 import type { Route } from "../../policies/routes/route.ts";
 
 /** `service`: the parent on whose page the rule is shown. */
@@ -54,4 +56,15 @@ export function describeLimit({ namespace, name, object }: PolicyDocument): stri
     bytes === undefined ? "" : `${bytes} bytes per ${interval}`,
   ].filter((part) => part !== "");
   return `RateLimit ${namespace}/${name}: ${parts.join(", ")}${dryRun === true ? " (dry run)" : ""}`;
+}
+
+export function describeData(policy: PolicyDocument): string {
+  const { paths, clientAddresses, regions, egress } = specOf(policy);
+  const effects = [
+    `records ${paths?.length ? "paths as templates" : "no paths"}, and keys as hashes`,
+    `client addresses ${(clientAddresses ?? "Masked").toLowerCase()}`,
+    ...(regions ? [`stays in ${regions.join(", ")}`] : []),
+    ...(egress ? [`removes ${egress.removeHeaders.join(", ")} on egress`] : []),
+  ];
+  return `DataPolicy ${policy.namespace}/${policy.name}: ${effects.join("; ")}`;
 }

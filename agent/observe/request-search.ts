@@ -1,4 +1,5 @@
 /** Finds individual requests on all agents: each has a record of those that entered the mesh there. */
+import type { DecisionRecord } from "../../core/record.ts";
 import type { Records } from "../../core/records.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { RequestDetail, RequestList } from "../../observe/contract.ts";
@@ -33,6 +34,8 @@ export class RequestSearch {
   readonly #asker: Asker;
   readonly #served: ServedRequests;
   readonly #observedBy: (member: NodeId) => readonly string[];
+  /** Whether a member is inside the regions to which a record is confined. */
+  mayObserve: (member: NodeId, record: DecisionRecord) => boolean = () => true;
 
   /** `observedBy`: the services whose requests a member may see, by its certificate. */
   constructor(
@@ -74,7 +77,9 @@ export class RequestSearch {
     const question = readRequestQuestion(fields);
     if (question === undefined) return undefined;
     const observed = this.#observedBy(peer);
-    const found = findRequests(this.#records, question, observed);
+    const found = findRequests(this.#records, question, observed).filter(({ record }) =>
+      this.mayObserve(peer, record),
+    );
     const servings = observed.length === 0 ? [] : this.#servingsOf(question);
     return encodeRequests(found, this.#asker.clock.wall(), servings);
   }

@@ -373,6 +373,7 @@ export class PolicyAdministration {
         return [...new Set([...(offered ?? []), ...known])];
       },
       service: (service) => services.get(service),
+      view: this.#seams.view(),
       hostsOf: ({ namespace, name }) => {
         const agents = this.#seams
           .gatewayAgents()

@@ -2,7 +2,8 @@
 import { GrapevineError } from "../../core/errors.ts";
 import { parseAuthority } from "../../core/http/authority.ts";
 import { parseMeshHost } from "../../core/names.ts";
-import type { DecisionRecord } from "../../core/record.ts";
+import { HIDDEN_PATH } from "../../core/privacy.ts";
+import { type DecisionRecord, HIDDEN_QUERY } from "../../core/record.ts";
 import type { NearMiss, RoutePreview, Routing } from "../../core/router/routing.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { GatewayPort } from "../../policies/gateways/gateway-routing.ts";
@@ -112,12 +113,15 @@ function outcomeOf(
   const { service, port, method, path: target, authority, route } = record;
   const table = routing.find(service as ServiceKey, port, namespace);
   if (table === undefined) return `${service} 100%`;
+  if (record.dataPolicy !== null && target === HIDDEN_PATH)
+    return "unknown: the path was not recorded";
   const known = route?.headers ?? {};
   const fields = Object.entries(known).flatMap(([name, value]) =>
     value === null ? [] : [name, value],
   );
   const request = { method, target, authority, port, scheme: "http", fields } as const;
-  const { outcome, services, decidedBy } = table.preview(request);
+  const { outcome, services, decidedBy, readsQuery } = table.preview(request);
+  if (readsQuery && target.endsWith(HIDDEN_QUERY)) return "unknown: the query was not recorded";
   const unrecorded = decidedBy.filter((name) => !Object.hasOwn(known, name));
   if (unrecorded.length > 0) return `unknown: ${unrecorded.join(", ")} was not recorded`;
   const missing = missingOf(services, routing, isOffered);

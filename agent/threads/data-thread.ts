@@ -22,10 +22,12 @@ import { Workloads } from "../identity/workloads.ts";
 import { GatewayListeners } from "../listeners/gateway-listeners.ts";
 import {
   openListener,
+  redactEvent,
   type ServiceFront,
   type ServiceListener,
 } from "../listeners/service-listener.ts";
 import { Upstreams } from "../listeners/upstreams.ts";
+import { keyHasher } from "../telemetry/key-hash.ts";
 import { ForwardedCalls } from "./forwarded-calls.ts";
 import { LocalInstances } from "./local-instances.ts";
 import type {
@@ -94,6 +96,7 @@ export class DataThread {
       add: (attempt, ms) => this.#outbox.addServed(attempt, ms),
     });
     this.#node = this.#createNode(trust.certificate);
+    this.#node.privacy.hashKey = keyHasher(setup.privateKey);
     for (const message of setup.updates) this.#learn(message);
   }
 
@@ -226,7 +229,8 @@ export class DataThread {
   get #front(): ServiceFront {
     return {
       requests: this.#node.requests,
-      report: (event) => this.#report({ kind: "listener", event }),
+      report: (event) =>
+        this.#report({ kind: "listener", event: redactEvent(event, this.#node.privacy) }),
       opened: this.#opened.promise,
       isOwn: (socket) => this.#upstreams.owns(socket),
       view: () => this.#view,

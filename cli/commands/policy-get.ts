@@ -1,14 +1,16 @@
 /** `grapevine policy get`: lists the policies in force, with their status. */
+
 import { type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { readKind } from "../policy-kinds.ts";
-import { type Cell, formatTable } from "../text-table.ts";
+import { type Cell, formatTable, printable } from "../text-table.ts";
 
 interface WithConditions {
   readonly conditions?: readonly {
     readonly type: string;
     readonly status: string;
     readonly reason: string;
+    readonly message?: string;
   }[];
 }
 
@@ -67,10 +69,23 @@ export const command: Command = {
     }
     return print({ ...call, json: call.json || output === "json" }, policies, () => {
       if (policies.length === 0) return "no policies\n";
-      return formatTable(policies, COLUMNS, call.terminal.style, WIDTH);
+      return formatTable(policies, COLUMNS, call.terminal.style, WIDTH) + notesOf(policies);
     });
   },
 };
+
+/** A policy that some agents ignore looks like protection, so they are named without being asked for. */
+function notesOf(policies: readonly Shown[]): string {
+  const notes = policies.flatMap(({ kind, metadata, status }) =>
+    (status.conditions ?? [])
+      .filter(({ reason }) => reason === "UnknownToAgents")
+      .map(
+        ({ message = "" }) =>
+          `\n${kind} ${metadata.namespace}/${metadata.name}: ${printable(message)}\n`,
+      ),
+  );
+  return notes.join("");
+}
 
 function queryOf(wanted: string | undefined, namespace: string | undefined): string {
   const query = new URLSearchParams();

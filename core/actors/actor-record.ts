@@ -62,6 +62,7 @@ export function actorRecord(
     port: 0,
     route: null,
     settings: null,
+    dataPolicy: null,
     named: null,
     key: bounded(target.key),
     viewVersion: facts.viewVersion,

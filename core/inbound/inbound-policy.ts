@@ -2,7 +2,7 @@
  * What policies see of a request, TCP connection or actor call that arrives at this agent. They
  * check it after its head was read and before anything is sent to the instance.
  *
- * The order is fixed: who may call (access), how often (rate limits), and whether there is capacity
+ * The order is fixed: from where (regions), who may call (access), how often (rate limits), and whether there is capacity
  * (admission). Services that no policy selects skip all of this at no cost.
  */
 
@@ -35,6 +35,8 @@ export interface InboundRequest {
   readonly caller: string;
   readonly head: ArrivedHead;
   readonly addressed?: readonly Addressed[];
+  /** Set if `service` is one that the caller addressed: the attempt as it has arrived. */
+  readonly arrived?: InboundRequest;
 }
 
 /** An attempt that was admitted. Valid only during the call that it is passed to. */
@@ -167,7 +169,7 @@ function asAddressed(request: InboundRequest, { service, path }: Addressed): Inb
   const { instance, port, peer, caller, head } = request;
   const sent =
     path === "" ? head : { kind: head.kind, method: head.method, path, field: head.field };
-  return { service, instance, port, peer, caller, head: sent };
+  return { service, instance, port, peer, caller, head: sent, arrived: request };
 }
 
 function slower(one: Pacer | undefined, other: Pacer | undefined): Pacer | undefined {

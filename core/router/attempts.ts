@@ -12,10 +12,12 @@ import {
   PROBE_WAIT_MS_MAX,
   RECORDED_TEXT_CHARS_MAX,
 } from "../limits.ts";
+import type { Privacy } from "../privacy.ts";
 import type { AttemptRecord, CandidateRecord, DecisionRecord, Draft } from "../record.ts";
 import type { Clock, Random } from "../seams.ts";
 import type { Millis } from "../types.ts";
 import type { MeshView } from "../view.ts";
+import { AppliedPrivacy } from "./applied-privacy.ts";
 import type { CandidateChoice, CandidateQuestion, CandidateSearch, Tried } from "./candidates.ts";
 import { draftAttempt, draftRecord } from "./draft-record.ts";
 import { type MeshDestination, type OutboundRequest, workloadOf } from "./front.ts";
@@ -31,6 +33,7 @@ export interface ChoiceOptions {
   /** The newest view of the mesh. */
   readonly view: () => MeshView;
   readonly policies: RoutingPolicies;
+  readonly privacy?: Privacy | undefined;
   /** Returns the SPIFFE id of a workload on this host; for "", that of the host itself. */
   readonly callerOf?: (workload: string) => string;
 }
@@ -61,15 +64,19 @@ const question: Draft<CandidateQuestion> = {
   attempt: 0,
   tried: NONE,
   retryable: false,
+  privacy: undefined,
+  dataRules: undefined,
 };
 
 export class Attempts {
   record!: Draft<DecisionRecord>;
   rows: readonly Draft<AttemptRecord>[] = NONE;
+  readonly privacy: AppliedPrivacy;
   readonly #options: ChoiceOptions;
   readonly #services: Services;
   readonly #search: CandidateSearch;
   #key: string | undefined;
+  #isKeyDerived = false;
   #tried: readonly Tried[] = NONE;
   #state: ServiceState | undefined;
   /** Attempts that were answered with 5xx. */
@@ -83,12 +90,15 @@ export class Attempts {
     this.#options = options;
     this.#services = services;
     this.#search = search;
+    this.privacy = new AppliedPrivacy(options.privacy);
   }
 
   /** Drafts the record of a request. */
   open(id: string, request: OutboundRequest): void {
     const { clock, callerOf } = this.#options;
     this.#key = request.key;
+    this.#isKeyDerived = false;
+    this.privacy.open(request);
     this.record = draftRecord(id, request, clock.wall());
     this.record.caller = callerOf?.(workloadOf(request.user) ?? "") ?? null;
   }
@@ -105,6 +115,7 @@ export class Attempts {
   add(choice: CandidateChoice | undefined, startMs: number): Draft<AttemptRecord> {
     this.rows = draftAttempt(this.rows, choice, startMs);
     this.record.attempts = this.rows;
+    if (choice !== undefined) this.privacy.addInstance(choice.target.instance);
     return this.rows[this.rows.length - 1] as Draft<AttemptRecord>;
   }
 
@@ -112,7 +123,14 @@ export class Attempts {
   balanceBy(key: string | undefined): void {
     if (key === undefined || this.#key !== undefined) return;
     this.#key = key;
+    this.#isKeyDerived = true;
     this.record.key = key.slice(0, RECORDED_TEXT_CHARS_MAX);
+  }
+
+  /** The last change to the record. */
+  redact(): void {
+    const isKeySecret = this.#isKeyDerived && this.#state?.settings.isKeySecret !== false;
+    this.privacy.redact(this.record, isKeySecret);
   }
 
   /** Each new request adds to the service's retry budget. */
@@ -147,6 +165,9 @@ export class Attempts {
     question.attempt = this.rows.length + 1;
     question.tried = this.#tried;
     question.retryable = isSafe(head) && this.#answers === 0;
+    const { privacy } = this.#options;
+    question.privacy = privacy?.hasRegions === true ? privacy : undefined;
+    question.dataRules = this.privacy.rules;
     const error = misdirected(state, question, head.kind);
     if (error !== undefined) return error;
     this.record.ringVersion = state.ring.version;

@@ -5,7 +5,7 @@
 
 import { ObjectPool } from "../collections/object-pool.ts";
 import { RECORDED_TEXT_CHARS_MAX } from "../limits.ts";
-import type { AttemptRecord, DecisionRecord, Draft } from "../record.ts";
+import { type AttemptRecord, type DecisionRecord, type Draft, HIDDEN_QUERY } from "../record.ts";
 import type { WallMillis } from "../types.ts";
 import type { CandidateChoice } from "./candidates.ts";
 import type { OutboundRequest } from "./front.ts";
@@ -37,7 +37,7 @@ export function draftRecord(
   record.kind = head.kind;
   record.method = head.method;
   record.authority = bounded(head.authority);
-  record.path = bounded(head.path);
+  record.path = withoutQuery(head.path);
   record.destination = destination.kind;
   record.service = bounded(destination.kind === "mesh" ? destination.service : destination.host);
   record.port = destination.port;
@@ -48,7 +48,7 @@ export function draftRecord(
   record.preference = record.candidates = record.attempts = NONE;
   record.viewVersion = record.ringVersion = record.retryTokens = record.durationMs = 0;
   record.requestBytes = record.responseBytes = record.status = 0;
-  record.grpcStatus = null;
+  record.grpcStatus = record.dataPolicy = null;
   record.outcome = "failed";
   return record;
 }
@@ -96,6 +96,7 @@ function blankRecord(): Draft<DecisionRecord> {
     port: 0,
     route: null,
     settings: null,
+    dataPolicy: null,
     named: null,
     key: null,
     viewVersion: 0,
@@ -137,6 +138,15 @@ function blankAttempt(): Draft<AttemptRecord> {
     executed: null,
     fault: null,
   };
+}
+
+function withoutQuery(target: string): string {
+  const query = target.indexOf("?");
+  const path = query < 0 ? target : target.slice(0, query);
+  // Fragments are not meant to be sent, but some carry tokens.
+  const fragment = path.indexOf("#");
+  if (query < 0 && fragment < 0) return bounded(path);
+  return bounded(fragment < 0 ? path : path.slice(0, fragment)) + HIDDEN_QUERY;
 }
 
 function bounded(text: string): string {

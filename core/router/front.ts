@@ -4,6 +4,7 @@
  */
 
 import { blankHead, type RequestHead } from "../http/message.ts";
+import type { DataRules } from "../privacy.ts";
 import type { Draft } from "../record.ts";
 import type { ServiceKey } from "../types.ts";
 import type { RouteTable } from "./routing.ts";
@@ -63,6 +64,8 @@ export interface OutboundRequest {
    * again.
    */
   readonly isMirror?: boolean;
+  /** Of a mirror's copy: those that apply to its original. */
+  readonly dataRules?: DataRules | undefined;
   /** The user of the proxy, if the client sent one. */
   readonly user?: ProxyUser | undefined;
   /** The client's connection, if further requests may follow on it. Only its identity counts. */
@@ -84,6 +87,7 @@ export function blankFront(): FrontRow {
     deadlineLeftMs: undefined,
     entry: undefined,
     isMirror: false,
+    dataRules: undefined,
     user: undefined,
     connection: undefined,
   };
@@ -106,6 +110,7 @@ export function copyFront(from: OutboundRequest, to: FrontRow): void {
   to.deadlineLeftMs = from.deadlineLeftMs;
   to.entry = from.entry;
   to.isMirror = from.isMirror === true;
+  to.dataRules = from.dataRules;
   to.user = from.user;
   to.connection = from.connection;
 }

@@ -177,6 +177,10 @@ export class Request implements StreamEnd, CarrierWaiter {
     const { destination } = this.#routes;
     this.#attempts.balanceBy(this.#routes.readKey(this.#front));
     this.#external = this.#routes.externalHost;
+    const { privacy } = this.#attempts;
+    if (destination !== this.#front.destination) privacy.addDestination(destination);
+    if (destination.kind === "outside" || this.#external !== undefined)
+      privacy.leaveMesh(this.#front);
     if (!this.#isTunnel) {
       if (this.#external !== undefined) this.#routes.leaveMesh(this.#external, this.#front);
       else if (destination.kind === "mesh" && !isCopy) this.#addTrace();
@@ -184,15 +188,16 @@ export class Request implements StreamEnd, CarrierWaiter {
       next = this.#outgoing.begin(at, end);
       if (next !== REFUSED && this.#routes.mirrors.length > 0) this.#mirror(bodyKind, at, next);
     }
-    const error = next === REFUSED ? undefined : this.#owner.onBegun(this);
+    const { self } = this.#owner.options;
+    const error =
+      next === REFUSED ? undefined : (this.#owner.onBegun(this) ?? privacy.refusal(self));
     if (next === REFUSED) this.cancel(new GrapevineError("bad_request", head.message));
     else if (error !== undefined) this.#fail(error);
     else if (answer !== undefined) this.#answer(answer);
     else {
       if (this.#deadlineAt !== undefined) this.#awaitDeadline(this.#deadlineAt);
       if (destination.kind === "outside") this.#startOutside(destination.host);
-      else if (this.#isForActors)
-        this.#launch(undefined, this.#owner.options.self, this.#startedAt);
+      else if (this.#isForActors) this.#launch(undefined, self, this.#startedAt);
       else this.#startInMesh();
     }
     return next;
@@ -211,6 +216,7 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   #mirror(bodyKind: number, at: number, end: number): void {
     const { parent, gateway } = this.#routes;
+    this.#front.dataRules = this.#attempts.privacy.rules;
     this.#mirrors = this.#routes.mirrors.map(
       (to) => new Mirror(this.#owner, this.#front, { ...to, parent, gateway }, bodyKind, at, end),
     );
@@ -830,6 +836,7 @@ export class Request implements StreamEnd, CarrierWaiter {
       if (!this.#isHeadForwarded && outcome === "failed") record.status = error.status;
     }
     this.#outgoing.release();
+    this.#attempts.redact();
     this.#owner.onFinished(this, record);
   }
 

@@ -86,6 +86,8 @@ export interface RoutePreview extends RouteNote {
   readonly services: readonly ServiceKey[];
   /** Lower-case names of the headers on which the choice of the rule depended. */
   readonly decidedBy: readonly string[];
+  /** Set if it depended on the query. */
+  readonly readsQuery?: true;
 }
 
 export type RouteDecision = DirectAnswer | Forwarding;

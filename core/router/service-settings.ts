@@ -11,6 +11,8 @@ export interface ServiceSettings {
   readonly keyOf: ((request: RoutedRequest, remote: string) => string | undefined) | undefined;
   /** What `keyOf` reads, in words: "the header x-user". */
   readonly keySource?: string | undefined;
+  /** It is a cookie, a credential or part of the query. */
+  readonly isKeySecret?: boolean | undefined;
   /** Instances in the caller's zone come first. */
   readonly prefersZone: boolean;
   /** Instances in other regions than the caller's are never used. */

@@ -55,6 +55,11 @@ export class Callers {
     return permits(this.#find(peer)?.certificate.gateways ?? [], namespace, name);
   }
 
+  /** The region in the peer's certificate; "" without one. */
+  regionOf(peer: NodeId): string {
+    return this.#find(peer)?.certificate.region ?? "";
+  }
+
   #find(peer: NodeId): Peer | undefined {
     const bytes = this.#certificateOf(peer);
     if (bytes === undefined) return undefined;

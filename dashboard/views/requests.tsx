@@ -36,7 +36,7 @@ const VERDICTS: Readonly<Record<string, string>> = {
   failing: "fails its check",
   leaving: "its node is leaving",
   in_maintenance: "in maintenance",
-  other_region: "in another region, to which the service is confined",
+  other_region: "outside the regions to which the service is confined",
   dead: "its node is dead",
   wrong_port: "offers another port",
   weight_zero: "has weight 0",
@@ -278,7 +278,7 @@ function Attempts({ hop }: { readonly hop: Hop }) {
           {record.attempts.map((attempt) => (
             <tr key={attempt.number}>
               <td class="quiet">{attempt.number}</td>
-              <td>{attempt.instance || "outside"}</td>
+              <td>{attempt.instance || (attempt.reason === "actor" ? "actor" : "outside")}</td>
               <td class={isBad(attempt) ? "critical" : ""}>
                 {attempt.error ?? (statusText(attempt) || "–")}
               </td>

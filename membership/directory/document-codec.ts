@@ -21,7 +21,7 @@ import {
   sealEnvelope,
   verifyEnvelope,
 } from "../../core/trust/envelope.ts";
-import { isBytes, isNodeId, isRecord, isWhole } from "../../core/trust/fields.ts";
+import { isBytes, isNodeId, isRecord, isText, isWhole } from "../../core/trust/fields.ts";
 import { ISSUER_BYTES_MAX } from "../../core/trust/issuer.ts";
 import { isListOf } from "../../core/trust/patterns.ts";
 import { ROOTS_MAX } from "../../core/trust/roots.ts";
@@ -156,6 +156,8 @@ export function validateProof(
     : `its certificate does not let it offer ${foreign.namespace}/${foreign.name}`;
 }
 
+const KINDS_CHARS_MAX = 256;
+
 /** The problem of bytes that are not a statement of any version. */
 export const NOT_A_STATEMENT = "not a signed statement";
 /** The problem of a statement that was not signed by its owner. */
@@ -270,6 +272,7 @@ function readOwner(
     certificate: fields["certificate"] as Uint8Array,
     instances: instances.map(readInstance),
     ...readMaintenance(fields["maintenance"]),
+    ...(isText(fields["kinds"], KINDS_CHARS_MAX) ? { kinds: fields["kinds"] } : {}),
     ...readTrustNotice(fields["trust"]),
   };
   return { kind: "owner", ...head, document, shardSeqs, failing };

@@ -45,6 +45,8 @@ export interface OwnerDocument {
   readonly instances: readonly InstanceEntry[];
   /** Set while the whole host is in maintenance, as for an instance. */
   readonly maintenance?: string;
+  /** The kinds of policy that it enforces and earlier releases do not, separated by commas. */
+  readonly kinds?: string;
   /** Absent if the owner knows neither issuers nor root rotation. */
   readonly trust?: TrustNotice;
 }

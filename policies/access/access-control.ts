@@ -3,6 +3,7 @@
 import { GrapevineError } from "../../core/errors.ts";
 import type { InboundPolicy, InboundRequest } from "../../core/inbound/inbound-policy.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
+import type { DataRules, Privacy } from "../../core/privacy.ts";
 import { shortCaller } from "../../core/trust/callers.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { AccessTable } from "./access-table.ts";
@@ -26,6 +27,8 @@ const PATH_CHARS_MAX = 200;
 export class AccessControl implements InboundPolicy {
   readonly #report: ((report: AccessReport) => void) | undefined;
   readonly seen: SeenCallers;
+  /** Set to keep paths out of reports. */
+  privacy: Pick<Privacy, "rulesOf"> | undefined;
   #table = new AccessTable([]);
 
   /** `onCaller`: called once for each caller that a service has admitted. */
@@ -53,10 +56,11 @@ export class AccessControl implements InboundPolicy {
     return this.#table.find(service) !== undefined;
   }
 
-  check({ service, caller: id, head }: InboundRequest): GrapevineError | undefined {
+  check(request: InboundRequest): GrapevineError | undefined {
+    const { service, caller: id, head } = request;
     const { enforced, trial } = this.#table.find(service) ?? {};
     const caller = shortCaller(id);
-    const what = () => describe(head);
+    const what = () => this.#describe(request);
     if (trial !== undefined) {
       const verdict = trial.judge(caller, head);
       this.#report?.({ service, caller, what, verdict, isDryRun: true });
@@ -70,11 +74,19 @@ export class AccessControl implements InboundPolicy {
     return undefined;
   }
 
-  reconsider({ service, caller: id, head }: InboundRequest): GrapevineError | undefined {
+  reconsider(request: InboundRequest): GrapevineError | undefined {
+    const { service, caller: id, head } = request;
     const caller = shortCaller(id);
     const verdict = this.#table.find(service)?.enforced?.judge(caller, head);
     if (verdict === undefined || verdict.isAdmitted) return undefined;
-    return denial(service, describe(head), caller);
+    return denial(service, this.#describe(request), caller);
+  }
+
+  #describe(request: InboundRequest): string {
+    const { service, addressed = [] } = request.arrived ?? request;
+    let rules = this.privacy?.rulesOf(service);
+    for (const each of addressed) rules = this.privacy?.rulesOf(each.service, rules);
+    return describe(request.head, rules);
   }
 }
 
@@ -84,9 +96,12 @@ function denial(service: ServiceKey, what: string, caller: string): GrapevineErr
 }
 
 /** The path without the query, which may contain secrets. */
-function describe({ kind, method, path }: InboundRequest["head"]): string {
+function describe(
+  { kind, method, path }: InboundRequest["head"],
+  rules: DataRules | undefined,
+): string {
   if (kind === "tcp") return "a connection";
   if (kind === "actor") return `calls of ${method}`;
-  const [place = ""] = path.slice(0, PATH_CHARS_MAX).split("?");
-  return `${method} ${place}`;
+  const [place = ""] = path.slice(0, PATH_CHARS_MAX).split(/[?#]/);
+  return `${method} ${rules?.templateOf(path) ?? place}`;
 }

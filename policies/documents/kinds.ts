@@ -2,11 +2,13 @@
  * The kinds of objects that can be applied, and the schemas that this version of Grapevine
  * supports.
  */
+
 import type { PolicyDocument, PolicyKey, PolicyObject } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { ACCESS_POLICY } from "./access-policies.ts";
 import { BACKEND_TLS_KIND, BACKEND_TLS_POLICY } from "./backend-tls.ts";
 import { NAMESPACE_SPEC, SERVICE } from "./core-kinds.ts";
+import { DATA_POLICY, DATA_POLICY_KIND } from "./data-policies.ts";
 import { EXPERIMENTAL_GROUP, EXTERNAL_HOST, EXTERNAL_HOST_KIND } from "./external-hosts.ts";
 import { GATEWAY, GATEWAY_CLASS, LISTENER_SET, REFERENCE_GRANT } from "./gateways.ts";
 import { FAULT_KIND, INJECTED_FAULT } from "./injected-faults.ts";
@@ -64,6 +66,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
   ServicePolicy: own(SERVICE_POLICY, "exclusive"),
   AccessPolicy: own(ACCESS_POLICY, "cumulative"),
   RateLimit: own(RATE_LIMIT, "cumulative"),
+  [DATA_POLICY_KIND]: own(DATA_POLICY, "cumulative"),
   [FAULT_KIND]: own(INJECTED_FAULT, "cumulative"),
   Service: core({ spec: SERVICE }),
   Namespace: core({ spec: NAMESPACE_SPEC }, false),

@@ -17,7 +17,8 @@ function actorTargets(policy: Field): readonly Field[] {
 }
 
 function noEffectOnActors(policy: Field): readonly Finding[] {
-  const message = "has no effect: only an AccessPolicy and a RateLimit apply to actors";
+  const message =
+    "has no effect: only an AccessPolicy, a RateLimit and a DataPolicy apply to actors";
   return actorTargets(policy).map(({ path }) => warning(path, message));
 }
 

@@ -104,12 +104,18 @@ class MatchTable<Match extends { readonly headers: readonly Condition[] }> imple
       names.add(name);
       return facts.header(name);
     };
-    const rank = this.#matcher.find(new RequestFacts({ ...request, header }));
+    const watched = new RequestFacts({ ...request, header });
+    let reads: Pick<RoutePreview, "readsQuery"> = {};
+    watched.query = (name) => {
+      reads = { readsQuery: true };
+      return facts.query(name);
+    };
+    const rank = this.#matcher.find(watched);
     const decidedBy = [...names];
     const winner = this.#ranked[rank];
-    if (winner === undefined) return previewNothing(decidedBy);
+    if (winner === undefined) return { ...previewNothing(decidedBy), ...reads };
     const preview = winner.rule.preview(facts, winner.prefix);
-    return { ...this.#noteOf(winner, rank, facts), ...preview, decidedBy };
+    return { ...this.#noteOf(winner, rank, facts), ...preview, decidedBy, ...reads };
   }
 
   nearMiss(request: RoutedRequest): NearMiss | undefined {
@@ -159,7 +165,7 @@ export function answerNothing(
   { method, target }: RoutedRequest,
   headers: RouteNote["headers"] = NO_HEADERS,
 ): DirectAnswer {
-  const message = `no rule of its routes matches ${method} ${target.replace(/\?.*/, "")}`;
+  const message = `no rule of its routes matches ${method} ${target.replace(/[?#].*/, "")}`;
   const note = { ...NO_RULE, headers };
   return { kind: "answer", note, status: 404, fields: [], message };
 }

@@ -122,6 +122,7 @@ function readSettings(document: PolicyDocument): ServiceSettings | undefined {
     source: `ServicePolicy ${namespace}/${name}`,
     keyOf: spec.balancing === "Hash" ? keyReader(spec.hashKey) : undefined,
     keySource: spec.balancing === "Hash" ? keySource(spec.hashKey) : undefined,
+    isKeySecret: spec.balancing === "Hash" ? isSecretKey(spec.hashKey) : undefined,
     prefersZone: locality.prefer !== "None",
     isConfined: locality.confine === "Region",
     ejects: spec.ejection !== "Off",
@@ -152,6 +153,12 @@ function keySource({
   if (header !== undefined) return `the header ${header}`;
   if (cookie !== undefined) return `the cookie ${cookie}`;
   return query === undefined ? "the client's address" : `the query parameter ${query}`;
+}
+
+function isSecretKey({ header, cookie, query }: NonNullable<ServicePolicySpec["hashKey"]> = {}) {
+  return (
+    (cookie ?? query) !== undefined || /^(?:(?:proxy-)?authorization|cookie)$/i.test(header ?? "")
+  );
 }
 
 type KeyReader = NonNullable<ServiceSettings["keyOf"]>;

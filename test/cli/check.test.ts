@@ -87,6 +87,11 @@ describe("debug bundle", () => {
     expect(redaction.text("10.0.0.1 to [2001:db8::7]:80 and 10.0.0.1:9, not 127.0.0.1")).toBe(
       "address-1 to address-2:80 and address-1:9, not 127.0.0.1",
     );
+    expect(
+      redaction.of({ errorMessage: "web does not admit GET /users/jane from node:a" }),
+    ).toEqual({
+      errorMessage: "web does not admit GET (removed) from node:a",
+    });
     expect(redaction.text("at 12:45:07.123 GET /a?card=1 password=hunter2 v1.2.3")).toBe(
       "at 12:45:07.123 GET /a password=(removed) v1.2.3",
     );

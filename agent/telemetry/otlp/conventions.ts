@@ -2,6 +2,7 @@
 
 import { memoize } from "../../../core/collections/memoize.ts";
 import { grpcStatusName } from "../../../core/http2/grpc.ts";
+import { templateOf } from "../../../core/outcome.ts";
 import type { AttemptRecord, DecisionRecord } from "../../../core/record.ts";
 import type { TraceExport } from "../../config/otlp.ts";
 import { type Attribute, attribute, SharedAttribute, sharedAttribute } from "./values.ts";
@@ -69,6 +70,11 @@ export function describeCall(record: DecisionRecord, ending: Ending, settings: T
   attributes.push(attribute("url.path", path), ...service.attributes);
   if (call !== undefined) return call;
   const verb = isKnown ? method : "HTTP";
+  const template = templateOf(record);
+  if (template !== "") {
+    attributes.push(attribute("url.template", template));
+    return { name: `${verb} ${template}`, attributes };
+  }
   // Names must be few: paths are not, and neither are the names that clients make up.
   return {
     name: record.error === "unknown_service" ? verb : `${verb} ${service.name}`,

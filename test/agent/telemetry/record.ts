@@ -46,6 +46,7 @@ export function decisionRecord(changes: Partial<DecisionRecord>): DecisionRecord
     port: 80,
     route: null,
     settings: null,
+    dataPolicy: null,
     named: null,
     key: null,
     viewVersion: 1,

@@ -1,4 +1,5 @@
 /** What a mesh does with an object in it. Nothing here merely repeats the object's text. */
+
 import { sealSecret } from "../../../agent/policies/secrets.ts";
 import type { PolicyDocument, PolicyObject } from "../../../core/policy.ts";
 import { SeededRandom } from "../../../core/random.ts";
@@ -16,6 +17,7 @@ import { SettingsTable } from "../../../policies/services/settings.ts";
 import { type MeshFacts, statusOf } from "../../../policies/status.ts";
 import { VirtualClock } from "../../virtual-clock.ts";
 import { arrival } from "../limits/limited-service.ts";
+import { dataPolicies } from "../privacy/fixture.ts";
 import { ORDERS, request, routing } from "../routes/fixture.ts";
 import { stored } from "./objects.ts";
 import { SURROUNDINGS } from "./samples.ts";
@@ -59,6 +61,7 @@ const OBSERVERS: Readonly<Record<string, (documents: Documents) => unknown>> = {
   ServicePolicy: settings,
   RateLimit: limits,
   Fault: faults,
+  DataPolicy: privacy,
 };
 
 export function behaviorOf(object: PolicyObject): string {
@@ -103,6 +106,19 @@ function withoutQuotes(key: string, value: unknown): unknown {
 function verdicts(documents: Documents): unknown {
   const rules = new AccessTable(documents).find(ORDERS)?.enforced;
   return rules?.judge("shop/web", { kind: "http", method: "GET", path: "/a" }).isAdmitted ?? "open";
+}
+
+function privacy(documents: Documents): unknown {
+  const rules = dataPolicies(documents).rulesOf(ORDERS);
+  return (
+    rules && [
+      rules.templateOf("/a/1"),
+      rules.addressOf("192.0.2.1:1"),
+      rules.excluding("eu-1"),
+      rules.excluding("us-1"),
+      rules.egressEdits,
+    ]
+  );
 }
 
 function settings(documents: Documents): unknown {

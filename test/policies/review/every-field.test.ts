@@ -41,6 +41,7 @@ const HARMLESS: Readonly<Record<string, readonly string[]>> = {
   BackendTLSPolicy: [...TARGET_KIND, "spec.validation.wellKnownCACertificates"],
   ServicePolicy: TARGET_KIND,
   AccessPolicy: ["spec.targetRefs.*.group"],
+  DataPolicy: ["spec.targetRefs.*.group"],
   RateLimit: ["spec.targetRefs.*.group"],
   Fault: TARGET_KIND,
 };

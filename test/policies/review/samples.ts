@@ -306,6 +306,12 @@ export const SAMPLES: readonly PolicyObject[] = [
     { limit: { concurrent: 1, bytes: 1_000 } },
     ...LIMIT_KEYS.map((per) => ({ limit: { requests: 1 }, per })),
   ),
+  ...policies("DataPolicy", {
+    paths: ["/a/{id}"],
+    clientAddresses: "Hidden",
+    regions: ["eu-*"],
+    egress: { removeHeaders: ["x-user"] },
+  }),
   ...policies(
     "Fault",
     ...[{ percent: 50, instances: ["a"], abort: 503 }, { reset: true }, { blackhole: true }].map(
