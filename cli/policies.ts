@@ -2,8 +2,7 @@
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
-import type { PolicyChange } from "../agent/policies/administration.ts";
-import type { SecretReader } from "../agent/policies/changes.ts";
+import type { PolicyChange, Signing } from "../agent/policies/administration.ts";
 import type { PolicyKey, PolicyObject } from "../core/policy.ts";
 import type { WallMillis } from "../core/types.ts";
 import type { Call, Flag } from "./command.ts";
@@ -104,10 +103,8 @@ async function signAll(
   const { signedContent, wantedPolicies } = await import("../agent/policies/changes.ts");
   const { withoutEnded } = await import("../policies/documents/injected-faults.ts");
   const { signer, certificate } = readBundle(file);
-  const { namespace, secretReaders } = (await call.agent().get(`${PATH}/signing`)) as {
-    readonly namespace: string;
-    readonly secretReaders: readonly SecretReader[];
-  };
+  const signing = (await call.agent().get(`${PATH}/signing`)) as Signing;
+  const { namespace, secretReaders, revokedVersions = [] } = signing;
   const signed: string[] = [];
   const unchanged: PolicyChange[] = [];
   for (const wanted of wantedPolicies(objects, givenNamespace ?? namespace)) {
@@ -118,7 +115,8 @@ async function signAll(
     });
     const content = isDeletion ? null : signedContent(wanted, secretReaders);
     const now = Date.now() as WallMillis;
-    const draft = nextVersion(withoutEnded(versions, now), key, content, now);
+    const isOrphan = versions.some(({ hash }) => revokedVersions.includes(hash));
+    const draft = nextVersion(withoutEnded(versions, now), key, content, now, isOrphan);
     if (draft === undefined) {
       const { group: _, ...name } = key;
       unchanged.push({ ...name, change: isDeletion ? "missing" : "unchanged", problems: [] });

@@ -10,6 +10,7 @@ import { linkTo, type Place, usePlace } from "./place.ts";
 import { Events } from "./views/events.tsx";
 import { Nodes } from "./views/nodes.tsx";
 import { Overview } from "./views/overview.tsx";
+import { Policies } from "./views/policies.tsx";
 import { Requests } from "./views/requests.tsx";
 import { Service } from "./views/service.tsx";
 
@@ -18,6 +19,7 @@ const VIEWS = [
   { path: "requests", title: "Requests" },
   { path: "nodes", title: "Nodes" },
   { path: "events", title: "Events" },
+  { path: "policies", title: "Policies" },
 ];
 
 export function Page() {
@@ -87,6 +89,7 @@ function View({ path: [view = "", ...rest], at, service, timeline }: ViewProps) 
   }
   if (view === "nodes") return <Nodes {...shared} />;
   if (view === "events") return <Events {...shared} />;
+  if (view === "policies") return <Policies {...shared} policy={rest.join("/")} />;
   return <Overview {...shared} />;
 }
 
@@ -114,7 +117,7 @@ interface Keys {
   readonly find: () => void;
 }
 
-/** 1 to 4: views; "/": find; arrows: back and forth in time; "l": live. */
+/** 1 to 5: views; "/": find; arrows: back and forth in time; "l": live. */
 function useKeys({ at, timeline, goTo, find }: Keys): void {
   useEffect(() => {
     const press = (event: KeyboardEvent) => {

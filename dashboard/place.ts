@@ -1,5 +1,6 @@
 /** The current view and time. Both are in the page's URL, so that a link shows the same. */
 import { useEffect, useState } from "preact/hooks";
+import type { Change } from "../observe/contract.ts";
 
 export interface Place {
   readonly path: readonly string[];
@@ -27,6 +28,12 @@ export function linkTo(path: string, at: number | undefined, service = ""): stri
   ];
   const query = parameters.filter(Boolean).join("&");
   return query === "" ? `#/${path}` : `#/${path}?${query}`;
+}
+
+/** The view of what has changed. */
+export function linkToSubject({ subject, service, isPolicy }: Change, at: number | undefined) {
+  if (isPolicy) return linkTo(`policies/${subject.replace(" ", "/")}`, at);
+  return linkTo(service === null ? "nodes" : `service/${service}`, at);
 }
 
 export function usePlace(): Place & { readonly goTo: (at: number | undefined) => void } {

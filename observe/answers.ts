@@ -11,14 +11,16 @@ import type {
   ServiceDetail,
   ServiceRow,
   Sight,
+  Signals,
   Timeline,
   Verdict,
 } from "./contract.ts";
-import type { Drill, Facts, Validity } from "./facts.ts";
+import type { AppliedChange, Drill, Facts, Validity } from "./facts.ts";
 import { BUCKET_MS, CLIENTS } from "./history.ts";
 import type { Merged } from "./merged.ts";
 import { nodesOf } from "./nodes.ts";
 import { type JudgedService, judgeServices } from "./services.ts";
+import { jointSignals } from "./sum.ts";
 import type { Surroundings } from "./surroundings.ts";
 import type { EdgeSum } from "./tally.ts";
 import { findAll, judge } from "./verdict.ts";
@@ -36,10 +38,17 @@ export interface Question {
   readonly surroundings: Surroundings;
   readonly certificates: ReadonlyMap<string, Validity>;
   readonly drills: readonly Drill[];
+  readonly policyChanges: readonly AppliedChange[];
+  /** Findings for violated requirements, given the egress setting of each agent that has answered. */
+  readonly violations: (egress: ReadonlyMap<string, string>) => readonly Finding[];
   readonly asked: readonly Asked[];
   readonly notAsked: number;
   /** The policies in force for a service, in words. */
   readonly policiesOf: (service: string) => ServiceDetail["policies"];
+}
+
+function egressOf(parts: Facts["parts"]): ReadonlyMap<string, string> {
+  return new Map([...parts].map(([name, { condition }]) => [name, condition?.egress ?? ""]));
 }
 
 export class Answers {
@@ -73,6 +82,8 @@ export class Answers {
       events: parts.get(surroundings.self)?.events ?? [],
       certificates,
       drills,
+      violations: at === undefined ? question.violations(egressOf(parts)) : [],
+      policyChanges: question.policyChanges,
       troubleSince: (what, to, instance) => {
         const flow = instance === undefined ? { to } : { to, instance };
         const name = `${what} ${to} ${instance}`;
@@ -110,7 +121,7 @@ export class Answers {
     const { merged } = this.#question;
     const { rate, errorRate } = merged.trend(CLIENTS, 1);
     const marks = this.changes()
-      .filter(({ level }) => level !== "ok")
+      .filter(({ level, isPolicy }) => level !== "ok" || isPolicy)
       .map(({ at, level, type, subject }) => ({ at, level, text: `${subject} ${type}` }));
     const start = merged.begin * BUCKET_MS;
     return { start, bucketMs: BUCKET_MS, rate, errorRate, marks };
@@ -141,6 +152,24 @@ export class Answers {
       policies: this.#question.policiesOf(key),
       findings: this.#findingsOf(key, service),
     };
+  }
+
+  /** The requests that a rule of a route has sent to its backends. */
+  signalsOfRule(title: string): Signals {
+    const { tally } = this.#facts;
+    const sums = tally.routes().flatMap(({ rule, sum }) => (rule === title ? sum : []));
+    return jointSignals(sums, tally.seconds);
+  }
+
+  signalsOf(services: readonly string[]): Signals {
+    const { addressed, seconds } = this.#facts.tally;
+    const sums = services.flatMap((key) => addressed.get(key) ?? []);
+    return jointSignals(sums, seconds);
+  }
+
+  /** The setting of each agent that has answered, by its name. */
+  egress(): ReadonlyMap<string, string> {
+    return egressOf(this.#facts.parts);
   }
 
   nodes(): Nodes {

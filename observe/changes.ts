@@ -28,6 +28,9 @@ const WORDS: Readonly<Record<string, readonly [text: string, level: Level]>> = {
   "breaker.open": ["breaker opens", "warning"],
   "breaker.half-open": ["breaker half-open", "ok"],
   "breaker.closed": ["breaker closes", "ok"],
+  "policy.created": ["created", "ok"],
+  "policy.changed": ["changed", "ok"],
+  "policy.deleted": ["deleted", "ok"],
 };
 
 /** The detail of an event about a state that an agent found, which is therefore no change. */
@@ -54,7 +57,9 @@ export function changesOf(parts: Iterable<Part>): Change[] {
     const { type, subject, service, detail } = event;
     if (detail === FOUND_DETAIL) continue;
     const [text, level] = WORDS[type] ?? [type, "ok"];
-    const key = `${type} ${subject} ${service}`;
+    const isPolicy = type.startsWith("policy.");
+    // The detail of a policy's change is its revision.
+    const key = `${type} ${subject} ${service} ${isPolicy ? detail : ""}`;
     const known = latest.get(key);
     const isSame = known !== undefined && at - known.at < SPREAD_MS_MAX;
     if (isSame && !known.seen.some((one) => one.agent === agent)) {
@@ -68,6 +73,7 @@ export function changesOf(parts: Iterable<Part>): Change[] {
       service: service === "" ? null : service,
       detail,
       level,
+      isPolicy,
       seen: [{ agent, afterMs: 0 }],
     };
     latest.set(key, change);

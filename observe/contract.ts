@@ -41,7 +41,7 @@ export interface Finding {
 export const RULES = [
   ...["no_instance", "unknown_service", "service_errors", "instance_errors", "slow_instance"],
   ...["failing_check", "conflict", "retries_exhausted", "refused_caller", "limit"],
-  ...["injected_fault"],
+  ...["injected_fault", "requirement"],
   ...["actor_store", "stuck_actor", "late_messages", "failing_messages"],
   ...["silent_node", "dead_node", "suspect_node", "unreachable_node", "views_differ"],
   ...["certificate", "starved_node", "unready_node", "revoked_node"],
@@ -252,8 +252,60 @@ export interface Change {
   readonly service: string | null;
   readonly detail: string;
   readonly level: Level;
+  /** Its subject is a policy: "HTTPRoute shop/orders". */
+  readonly isPolicy: boolean;
   /** Agents that saw it, each with its delay after the first. */
   readonly seen: readonly { readonly agent: string; readonly afterMs: number }[];
+}
+
+/** Who signed a version of a policy. Times are ISO 8601, as elsewhere in policies. */
+export interface PolicySignature {
+  /** Counts the changes of the object, including deletions. Concurrent edits share a number. */
+  readonly revision: number;
+  readonly hash: string;
+  readonly signer: string;
+  readonly signedAt: string;
+  /** What it signed before its certificate was revoked stays in force. */
+  readonly signerRevoked: boolean;
+  /** The agent on which it was applied, and the time by that agent's clock. */
+  readonly acceptedBy: string;
+  readonly acceptedAt: string;
+}
+
+export interface PolicyVersion extends PolicySignature {
+  readonly change: "created" | "changed" | "deleted";
+  readonly state: "current" | "conflict" | "replaced";
+  /** The hash of the version that was in force before. */
+  readonly replaces: string | null;
+}
+
+/** GET /v1/mesh/policies */
+export interface PolicyRow {
+  readonly kind: string;
+  readonly namespace: string;
+  readonly name: string;
+  readonly dryRun: boolean;
+  /** "REASON: message" each. */
+  readonly problems: readonly string[];
+  readonly signature: PolicySignature;
+}
+
+export interface RuleTraffic {
+  /** "rule canary", "allow 2". */
+  readonly rule: string;
+  readonly text: string;
+  /** Of routes and limits. */
+  readonly signals: Signals | null;
+  /** Of an AccessPolicy: the requests that the rule has decided since midnight UTC. */
+  readonly today: number | null;
+}
+
+/** GET /v1/mesh/policy?kind=KIND&namespace=NAMESPACE&name=NAME */
+export interface PolicyDetail extends PolicyRow {
+  /** Those that it affects; "shop/*" for a whole namespace. */
+  readonly services: readonly string[];
+  readonly rules: readonly RuleTraffic[];
+  readonly versions: readonly PolicyVersion[];
 }
 
 /** GET /v1/mesh/requests?at=MS&service=NAMESPACE/NAME */

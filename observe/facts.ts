@@ -24,6 +24,22 @@ export interface Drill {
   readonly until: number;
 }
 
+/** A change of a policy that came into force lately. */
+export interface AppliedChange {
+  readonly at: number;
+  readonly kind: string;
+  /** "HTTPRoute shop/orders". */
+  readonly policy: string;
+  readonly change: "created" | "changed" | "deleted";
+  readonly signer: string;
+  /** What it affects, before or after: "shop/orders", or "shop/*". */
+  readonly services: readonly string[];
+  /** The command that undoes it. */
+  readonly undo: string;
+  /** When the object returned to what it was before. */
+  readonly undoneAt: number | null;
+}
+
 export interface Facts {
   readonly at: number;
   readonly surroundings: Surroundings;
@@ -36,6 +52,10 @@ export interface Facts {
   /** By the name of the node. */
   readonly certificates: ReadonlyMap<string, Validity>;
   readonly drills: readonly Drill[];
+  /** The oldest first. */
+  readonly policyChanges: readonly AppliedChange[];
+  /** Of the requirements that this agent was given; they are known only for the present. */
+  readonly violations: readonly Finding[];
   readonly troubleSince: (
     what: keyof Sum & ("errors" | "failures" | "refused" | "limited" | "unretried"),
     service: string,

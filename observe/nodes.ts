@@ -18,7 +18,8 @@ export function nodesOf(facts: Facts, changes: readonly Change[]): Nodes {
     return node.state === "dead" || part?.condition === undefined || isSilent(node, part);
   });
   const last = changes.findLast(
-    (change) => change.at <= at && change.service === null && change.subject !== "",
+    (change) =>
+      change.at <= at && change.service === null && !change.isPolicy && change.subject !== "",
   );
   return {
     at,

@@ -103,6 +103,8 @@ export interface Condition {
   readonly unreached?: readonly UnreachedAddress[];
   /** Absent or null in reports of earlier releases. */
   readonly trust?: TrustCondition | null;
+  /** "allow" or "deny"; read as "unknown" from reports of earlier releases. */
+  readonly egress?: string;
   /** Members that it does not consider alive. */
   readonly doubts: readonly Doubt[];
   /** Members that only others reach, and for how long. */
@@ -284,6 +286,7 @@ const readReport = row<AgentReport>({
   descriptors: or(count, 0),
   descriptorsMax: or(count, 0),
   unready: or(text, ""),
+  egress: or(text, "unknown"),
   unreached: or(listOf(unreached, ROWS_MAX), []),
   trust: orNull(
     row<TrustCondition>({

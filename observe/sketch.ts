@@ -35,6 +35,10 @@ export class Sketch {
     this.#total += count;
   }
 
+  merge(other: Sketch): void {
+    for (const [place, count] of other.#counts.entries()) this.add(place, count);
+  }
+
   /** Latencies within a place are taken as evenly spread. Null if there are none. */
   quantile(share: number): number | null {
     let left = share * this.#total;

@@ -60,6 +60,17 @@ export class Sum {
   }
 }
 
+/** As the callers of several services or backends see them together. */
+export function jointSignals(sums: readonly Sum[], seconds: number): Signals {
+  const joint = new Sum();
+  for (const { requests, errors, sketch } of sums) {
+    joint.requests += requests;
+    joint.errors += errors;
+    joint.sketch.merge(sketch);
+  }
+  return joint.ofRequests(seconds);
+}
+
 export function sumOf(sums: Map<string, Sum>, key: string): Sum {
   const known = sums.get(key);
   if (known !== undefined) return known;

@@ -4,6 +4,7 @@
  * errors, or an instance on a dead node, is not blamed as well.
  */
 import { actorFindings, isExplainedByStore } from "./actor-rules.ts";
+import { blameChange } from "./change-rules.ts";
 import type { Finding, Level, Rule, Verdict } from "./contract.ts";
 import { blameDrill, drillFindings } from "./drill-rules.ts";
 import type { Facts } from "./facts.ts";
@@ -31,12 +32,15 @@ const RULES = [
 export function findAll(facts: Facts): readonly Finding[] {
   // Several identities of one host have its name, and so the same findings.
   const byId = new Map(
-    RULES.flatMap((findingsOf) => findingsOf(facts)).map((each) => [each.id, each]),
+    [...RULES.flatMap((findingsOf) => findingsOf(facts)), ...facts.violations].map((each) => [
+      each.id,
+      each,
+    ]),
   );
   const all = [...byId.values()];
   return all
     .filter((finding) => !isExplainedByStore(finding, all))
-    .map((finding) => blameDrill(blameRoute(finding, facts), facts))
+    .map((finding) => blameDrill(blameChange(blameRoute(finding, facts), facts), facts))
     .sort(compare);
 }
 

@@ -8,12 +8,20 @@ import type { BreakerState } from "../../core/router/policy.ts";
 import type { Millis, NodeId, ServiceKey, WallMillis } from "../../core/types.ts";
 import type { InstanceView, MeshView } from "../../core/view.ts";
 import type { UnreachedAddress } from "../../observe/report.ts";
+import type { RequirementResult } from "../../policies/requirements/check.ts";
+import type { Requirement } from "../../policies/requirements/schema.ts";
 import type { DataLoop } from "../../transport/loop/data-loop.ts";
+import type { Auditor } from "../audit/auditor.ts";
+import type { RecordEntry } from "../audit/entry.ts";
+import type { Report } from "../audit/report.ts";
+import type { UsageQuestion } from "../audit/usage-search.ts";
 import type { IdentityAdministration, TrustStatus } from "../identity/administration.ts";
 import type { WorkloadAccounts } from "../identity/workloads.ts";
 import type { Forward } from "../listeners/service-listener.ts";
 import type { CallerSearch } from "../observe/caller-search.ts";
 import type { MeshWatch } from "../observe/mesh-watch.ts";
+import type { PolicyPage } from "../observe/policy-page.ts";
+import type { PolicyVersions } from "../observe/policy-versions.ts";
 import type { RequestSearch } from "../observe/request-search.ts";
 import type { PolicyAdministration } from "../policies/administration.ts";
 import type { OutOfService } from "../registrations/maintenance.ts";
@@ -83,6 +91,12 @@ export interface Activations {
 
 export interface LocalNode {
   readonly policies: PolicyAdministration;
+  readonly policyVersions: Pick<PolicyVersions, "of">;
+  readonly policyPage: Pick<PolicyPage, "rows" | "detail">;
+  readonly audit: Pick<Auditor, "verify" | "publish" | "headsOf">;
+  readonly recordAudit: RecordEntry;
+  auditReport(question: UsageQuestion): Promise<Report>;
+  checkRequirements(requirements: readonly Requirement[]): Promise<readonly RequirementResult[]>;
   readonly events: EventBus;
   readonly log: Log;
   /** The mesh as all agents together see it. */

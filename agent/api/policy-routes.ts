@@ -2,8 +2,9 @@
 import type { PolicyObject } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import type { PolicyChange } from "../policies/administration.ts";
+import { titleOf } from "../policies/submitted.ts";
 import type { LocalNode } from "./node.ts";
-import { invalidBody } from "./problem.ts";
+import { ApiError, invalidBody } from "./problem.ts";
 import type { ApiCall, Reply, Route } from "./route.ts";
 import { readBodyFields, throwProblems } from "./route.ts";
 
@@ -20,10 +21,19 @@ export const POLICY_ROUTES: readonly Route[] = [
     path: `${PATH}/replay`,
     query: ["namespace"],
     bodyBytesMax: BODY_BYTES_MAX,
+    isUnaudited: true,
     handle: replay,
   },
-  { method: "POST", path: "/v1/explain", query: [], handle: explain },
+  { method: "POST", path: "/v1/explain", query: [], isUnaudited: true, handle: explain },
   { method: "GET", path: `${PATH}/versions`, query: KEY, handle: versions },
+  { method: "GET", path: `${PATH}/history`, query: KEY, handle: history },
+  {
+    method: "GET",
+    path: "/v1/mesh/policies",
+    query: [],
+    handle: ({ node }) => ({ status: 200, body: node.policyPage.rows() }),
+  },
+  { method: "GET", path: "/v1/mesh/policy", query: ["kind", "namespace", "name"], handle: detail },
   { method: "GET", path: `${PATH}/signing`, query: [], handle: signing },
   {
     method: "PUT",
@@ -58,6 +68,25 @@ function versions({ node, query }: ApiCall): Reply {
   const [group = "", kind = "", namespace = "", name = ""] = KEY.map((key) => query.text(key));
   const signed = node.policies.versions({ group, kind, namespace, name });
   return { status: 200, body: signed.map((bytes) => Buffer.from(bytes).toString("base64")) };
+}
+
+async function history({ node, query }: ApiCall): Promise<Reply> {
+  const [group = "", kind = "", namespace = "", name = ""] = KEY.map((key) => query.text(key));
+  const found = await node.policyVersions.of({ group, kind, namespace, name });
+  if (found.versions.length > 0) return { status: 200, body: found };
+  throw unknownPolicy(titleOf({ kind, namespace, name }));
+}
+
+async function detail({ node, query }: ApiCall): Promise<Reply> {
+  const [, kind = "", namespace = "", name = ""] = KEY.map((key) => query.text(key));
+  const found = await node.policyPage.detail({ kind, namespace, name });
+  if (found !== undefined) return { status: 200, body: found };
+  throw unknownPolicy(titleOf({ kind, namespace, name }));
+}
+
+function unknownPolicy(title: string): ApiError {
+  const remedy = "`grapevine policy get` lists the objects and their namespaces";
+  return new ApiError("not_found", `${title.slice(0, 400)} does not exist`, { remedy });
 }
 
 function signing({ node }: ApiCall): Reply {

@@ -33,6 +33,8 @@ export interface Route {
   readonly isImmediate?: boolean;
   /** At the admin address, it requires a session. */
   readonly isPrivate?: boolean;
+  /** It is no GET, but the audit log omits it: it changes nothing, or has entries of its own. */
+  readonly isUnaudited?: boolean;
   readonly handle: (call: ApiCall) => Promise<Reply> | Reply;
 }
 

@@ -6,6 +6,7 @@ import type { ServiceKey } from "../../core/types.ts";
 import { parseHostPort } from "../../transport/addresses.ts";
 import { closest } from "../registrations/closest.ts";
 import { notALabel, readRegistration } from "../registrations/schema.ts";
+import { AUDIT_ROUTES } from "./audit-routes.ts";
 import { FORWARD_ROUTES } from "./forward-routes.ts";
 import { IDENTITY_ROUTES } from "./identity-routes.ts";
 import { MAINTENANCE_ROUTES } from "./maintenance-routes.ts";
@@ -43,10 +44,11 @@ const ROUTES: readonly Route[] = [
   get("/v1/requests/*", showRecord),
   { method: "DELETE", path: "/v1/members/*", query: [], handle: forgetMember },
   { ...post("/v1/revocations", revoke), bodyBytesMax: REVOCATION_BYTES_MAX },
-  { method: "PUT", path: "/v1/services/*/*/*", query: [], handle: register },
+  // Leases are renewed every few seconds with these three.
+  unaudited({ method: "PUT", path: "/v1/services/*/*/*", query: [], handle: register }),
+  unaudited(post("/v1/services/*/*/*/pass", (call) => report(call, true))),
+  unaudited(post("/v1/services/*/*/*/fail", (call) => report(call, false))),
   { method: "DELETE", path: "/v1/services/*/*/*", query: [], handle: deregister },
-  post("/v1/services/*/*/*/pass", (call) => report(call, true)),
-  post("/v1/services/*/*/*/fail", (call) => report(call, false)),
   post("/v1/join", join),
   immediate(post("/v1/leave", leave)),
   post("/v1/reload", reload),
@@ -56,6 +58,7 @@ const ROUTES: readonly Route[] = [
   ...IDENTITY_ROUTES,
   ...POLICY_ROUTES,
   ...MESH_ROUTES,
+  ...AUDIT_ROUTES,
 ];
 
 function get(path: string, show: (call: ApiCall) => unknown, query: readonly string[] = []): Route {
@@ -64,6 +67,10 @@ function get(path: string, show: (call: ApiCall) => unknown, query: readonly str
 
 function post(path: string, handle: Route["handle"]): Route {
   return { method: "POST", path, query: [], handle };
+}
+
+function unaudited(route: Route): Route {
+  return { ...route, isUnaudited: true };
 }
 
 function immediate(route: Route): Route {

@@ -11,6 +11,7 @@ import type { Logger } from "pino";
 import { GrapevineError } from "../../core/errors.ts";
 import { ACTORS_PATH } from "../actors/actor-socket.ts";
 import type { ActorSessions } from "./actor-sessions.ts";
+import { handleAudited } from "./audited.ts";
 import { readJson } from "./json-body.ts";
 import type { LocalNode } from "./node.ts";
 import { ApiError, problemDocument } from "./problem.ts";
@@ -143,7 +144,7 @@ class LocalApiServer implements LocalApi {
     const { node } = this.#options;
     // Requests that are over have their records.
     if (route.method === "GET") await node.settled();
-    const reply = await route.handle({ node, params, query, body });
+    const reply = await handleAudited(route, { node, params, query, body });
     // Changes that are acknowledged affect the next request.
     if (route.method !== "GET") await node.settled();
     return reply;

@@ -2,6 +2,7 @@
 
 import type { AddressBlock } from "../../core/dns/address-block.ts";
 import type { Propagation } from "../../core/trace.ts";
+import type { Requirement } from "../../policies/requirements/schema.ts";
 import type { HostPort } from "../../transport/addresses.ts";
 import type { Registration } from "../registrations/registration.ts";
 import type { ConfigSource } from "./load.ts";
@@ -60,6 +61,8 @@ export interface AgentConfig {
   /** An invite, which is secret, or the path of one. */
   readonly invite: string | undefined;
   readonly egress: Egress;
+  /** The rules in the file of `--require`. */
+  readonly requirements: readonly Requirement[];
   /** NAME, *.DOMAIN or *, in lower case. */
   readonly allowedHosts: readonly string[];
   /** ADDRESS/BITS. */

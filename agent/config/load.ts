@@ -27,6 +27,7 @@ import {
   type HostFacts,
   SOCKET_PATH_BYTES_MAX,
 } from "./paths.ts";
+import { readRequirementsFile } from "./requirements-file.ts";
 import { SETTINGS, type SettingKey, type SettingValue } from "./settings.ts";
 import { InvalidValue } from "./values.ts";
 import { type ConfigFile, readConfigFile } from "./yaml-file.ts";
@@ -85,6 +86,14 @@ function warnOfTemporaryState(
   const isLasting = merged.has("dataDir") || !dataDir.startsWith(`${temporary}/`);
   if (isLasting || trust.kind === "dev") return [];
   return [`${dataDir} may not survive a reboot; choose another directory with --data-dir`];
+}
+
+function readRequirements(merged: Merged): AgentConfig["requirements"] {
+  const path = merged.get("requirements");
+  if (path === undefined) return [];
+  const { requirements, problems } = readRequirementsFile(path);
+  merged.problems.push(...problems);
+  return requirements?.rules ?? [];
 }
 
 function usableBlock(merged: Merged): AgentConfig["vip"] {
@@ -184,6 +193,7 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
     cluster: merged.get("cluster") ?? CLUSTER_DEFAULT,
     invite: merged.get("invite"),
     egress: merged.get("egress") ?? "allow",
+    requirements: readRequirements(merged),
     allowedHosts: merged.all("allowedHosts"),
     trustedProxies: merged.all("trustedProxies"),
     drainTimeoutMs: merged.get("drainTimeout") ?? 15_000,

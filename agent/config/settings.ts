@@ -252,6 +252,13 @@ export const SETTINGS = {
     fallback: "allow",
     isReloadable: true,
   }),
+  requirements: setting("require", FILE_PATH, {
+    placeholder: "FILE",
+    summary: "file of requirements whose violations become findings",
+    details: "See [audit.md](audit.md#requirements).",
+    example: "/etc/grapevine/requirements.yaml",
+    isReloadable: true,
+  }),
   allowedHosts: setting("allow-host", HOST_PATTERN, {
     placeholder: "HOST",
     summary: "host that forwards and names accept in Host and Origin",

@@ -1,5 +1,5 @@
 /** Connects enrolment, renewal and root rotation to the agent's planes, files and log. */
-import { type Certificate, rootOf } from "../../core/trust/certificate.ts";
+import { type Certificate, rightsOf, rootOf } from "../../core/trust/certificate.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import type { Millis } from "../../core/types.ts";
 import { type KnownMesh, knownMeshOf, type Save } from "../../membership/trust/contract.ts";
@@ -8,6 +8,7 @@ import { noticeOf, TrustLoop } from "../../membership/trust/trust-loop.ts";
 import type { TrustCondition } from "../../observe/report.ts";
 import { systemRandom } from "../../transport/entropy.ts";
 import { KeyVerifier } from "../../transport/identity/signing.ts";
+import type { AuditDetails } from "../audit/entry.ts";
 import { IdentityAdministration } from "../identity/administration.ts";
 import { exchangeOf, proverOf } from "../identity/enrol.ts";
 import { findFixedChange } from "../identity/trust.ts";
@@ -50,11 +51,9 @@ export function openCertificates(parts: AgentParts, isInformed: () => boolean): 
       const { name: member, peer: memberId } = certificate;
       const detail = `by ${method}, until ${formatUtc(certificate.notAfter)}`;
       logger.info({ peer: memberId }, `certified ${member} ${detail}`);
-      events.publish(method === "renewal" ? "certificate.renewed" : "certificate.issued", {
-        member,
-        memberId,
-        detail,
-      });
+      const type = method === "renewal" ? "certificate.renewed" : "certificate.issued";
+      events.publish(type, { member, memberId, detail });
+      parts.audit.record(type, { ...auditDetailsOf(certificate), method });
     },
     onRefused: ({ name, peer }, { reason }) =>
       logger.warn({ peer }, `did not certify ${name}: ${reason}`),
@@ -95,7 +94,7 @@ export function applyCredentials(
   parts: AgentParts,
   what: "certificate" | "issuer" | "roots",
 ): void {
-  const { trust, planes, node, expiry, log, dataPlane, gateways, events } = parts;
+  const { trust, planes, node, expiry, log, dataPlane, gateways, events, audit } = parts;
   const { identity, credentials } = trust;
   const { certificate, roots } = identity;
   // First, because the document tells the mesh that every thread here trusts a new root.
@@ -106,17 +105,28 @@ export function applyCredentials(
     planes.links.renewCertificate(certificate);
     // The new certificate may permit other Gateways.
     void gateways.update();
+    if (credentials.own) audit.record("certificate.installed", auditDetailsOf(credentials.own));
     const root = credentials.own && rootOf(credentials.own);
     log.root.info({ root }, `certificate renewed, valid until ${expiry.end}`);
   } else if (what === "roots") {
     log.root.info(`the trusted roots are now ${roots.join(", ")}`);
     events.publish("roots.changed", { detail: roots.join(", ") });
-  } else log.root.info("this agent has a new certificate as an issuer");
+    audit.record("roots.changed", { roots: roots.join(", ") });
+  } else {
+    log.root.info("this agent has a new certificate as an issuer");
+    audit.record("issuer.installed");
+  }
   node.control.setTrust(noticeOf(credentials));
   node.renewCertificate(certificate);
   // If roots were removed, some connected peers may no longer be trusted.
   planes.control.recheck();
   planes.links.recheck();
+}
+
+function auditDetailsOf(certificate: Certificate): AuditDetails {
+  const { name, peer: id, serial, notAfter } = certificate;
+  const rights = Object.entries(rightsOf(certificate)).map(([right, list]) => [right, list.join()]);
+  return { name, id, serial, notAfter: formatUtc(notAfter), ...Object.fromEntries(rights) };
 }
 
 function objectTo(certificate: Certificate, { trust, config }: AgentParts): string | undefined {

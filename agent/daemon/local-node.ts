@@ -11,6 +11,7 @@ import type { OutOfService } from "../registrations/maintenance.ts";
 import { VERSION } from "../version.ts";
 import type { Agent } from "./agent.ts";
 import { findForgettable } from "./forgettable.ts";
+import { oversightOf } from "./oversight.ts";
 import type { AgentParts } from "./parts.ts";
 import { reload } from "./reload.ts";
 import { revoke } from "./revocations.ts";
@@ -24,6 +25,7 @@ export function createLocalNode(agent: Agent): LocalNode {
   return {
     policies: parts.policies,
     identity: agent.certificates.administration,
+    ...oversightOf(parts),
     workloads: parts.workloads,
     callers: parts.callers,
     events: parts.events,

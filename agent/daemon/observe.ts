@@ -12,7 +12,7 @@ import { NotableRequests } from "../../observe/notable.ts";
 import { afterTurn } from "../../transport/loop/turn-end.ts";
 import { summarized } from "../actors/problems.ts";
 import type { RegistrationEvent } from "../registrations/registrations.ts";
-import { observeAccess } from "../telemetry/access.ts";
+import { type AccessObserver, observeAccess } from "../telemetry/access.ts";
 import { createAccessLog } from "../telemetry/access-log.ts";
 import type { EventBus } from "../telemetry/events.ts";
 import type { Log } from "../telemetry/log.ts";
@@ -21,17 +21,21 @@ import { instanceSubject, type Publish, ViewEvents } from "../telemetry/view-eve
 import { CloneJudge } from "./clone-judge.ts";
 import { DialLog } from "./dial-log.ts";
 import { MemberLog } from "./member-log.ts";
+import { auditEvents } from "./oversight.ts";
 import type { AgentParts, EarlyParts, ServicePorts } from "./parts.ts";
 import { enforceRevocations } from "./revocations.ts";
+
+type LateParts = ServicePorts & Pick<AgentParts, "journal" | "auditor">;
 
 /** `ports` are opened after the node was created. */
 export function observeNode(
   parts: EarlyParts,
   epoch: number,
-  ports: () => ServicePorts,
+  ports: () => LateParts,
 ): NodeListener {
-  const { log, events, registry, meshCache, state } = parts;
+  const { log, events, registry, meshCache } = parts;
   const { roster } = parts.observation;
+  auditEvents(events, parts.audit);
   const access = observeAccess(registry, log.component("policies"));
   const membership = log.component("membership");
   const members = new MemberLog(log);
@@ -65,8 +69,7 @@ export function observeNode(
     onLinkEvent: (event) => observeLink(event, members.nameOf(event.peer), events, log),
     onDocument: (owner, message, part) => meshCache.keepStatement(owner, message, part),
     onObsolete: (message) => meshCache.discard(message),
-    onPolicies: () => void ports().gateways.update(),
-    onPolicy: (hash, message) => state.keepPolicy(hash, message),
+    ...observePolicies(parts, access, ports),
     onRevocations: () => {
       enforceRevocations(parts);
       viewEvents.onRevocations();
@@ -80,8 +83,7 @@ export function observeNode(
       onDialed(address, failure);
       addressing.onDialed(address, failure);
     },
-    onRecord: afterTurn(recordReader(parts)),
-    onAccess: access.onVerdict,
+    onRecord: afterTurn(recordReader(parts, ports)),
     onForeignClaim: (peer, workload) =>
       access.onForeignClaim(members.nameOf(peer) ?? peer, workload),
     onBreaker: (instance, state) => events.publish(`breaker.${state}`, instanceSubject(instance)),
@@ -90,6 +92,28 @@ export function observeNode(
       log
         .component("actors")
         .error({ err: thrown }, `a timer or onStop hook of ${type}/${key} threw`),
+  };
+}
+
+function observePolicies(
+  { state }: EarlyParts,
+  access: AccessObserver,
+  late: () => LateParts,
+): Pick<NodeListener, "onPolicies" | "onPolicy" | "onAccess"> {
+  return {
+    onPolicies: () => {
+      void late().gateways.update();
+      late().journal.onPolicies();
+      late().auditor.usage.settle();
+    },
+    onPolicy: (hash, message) => {
+      state.keepPolicy(hash, message);
+      if (message !== undefined) late().journal.onPolicy(hash);
+    },
+    onAccess: (report) => {
+      access.onVerdict(report);
+      late().auditor.onVerdict(report);
+    },
   };
 }
 
@@ -126,12 +150,10 @@ function createViewEvents(parts: EarlyParts, members: MemberLog): ViewEvents {
 }
 
 /** Passes each decision record on to history, metrics and logs, and releases it unless one of them keeps it. */
-function recordReader({
-  log,
-  records,
-  registry,
-  observation,
-}: EarlyParts): (record: DecisionRecord) => void {
+function recordReader(
+  { log, records, registry, observation }: EarlyParts,
+  late: () => LateParts,
+): (record: DecisionRecord) => void {
   const { traffic, exporter } = observation;
   const notable = new NotableRequests();
   const logAccess = createAccessLog(log.component("access"));
@@ -144,6 +166,7 @@ function recordReader({
     recorded.isNotable = notable.isNotable(record);
     // First, because it usually knows who has sent the request.
     traffic.onRecord(recorded);
+    late().auditor.usage.onRecord(record);
     const isCopied = records.add(recorded);
     // Actor calls are only sampled, so their counts would be misleading.
     if (record.kind !== "actor") metrics.onRecord(record);
@@ -165,13 +188,19 @@ function stopAsClone({ failure, config }: Pick<AgentParts, "failure" | "config">
   );
 }
 
-export function observeRegistrations(event: RegistrationEvent, log: Log): void {
+export function observeRegistrations(
+  event: RegistrationEvent,
+  { log, audit }: Pick<AgentParts, "log" | "audit">,
+): void {
   const logger = log.component("registrations");
   if (event.type === "health") {
     logger.info(event, `${event.key} is ${event.health}: ${event.message}`);
   } else if (event.type === "refused") {
     logger.warn({ key: event.key }, `${event.key} is kept on disk but not used: ${event.message}`);
-  } else logger.info(event, `${event.key} ${event.type}`);
+  } else {
+    logger.info(event, `${event.key} ${event.type}`);
+    audit.record(`instance.${event.type}`, { instance: event.key });
+  }
 }
 
 function observeLink(event: LinkEvent, name: string | undefined, events: EventBus, log: Log): void {

@@ -6,6 +6,7 @@ import type { LocalInstance } from "../../core/view.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
 import { isReported } from "../../observe/changes.ts";
 import type { ReportedEvent } from "../../observe/report.ts";
+import type { Auditor } from "../audit/auditor.ts";
 import { ActorHosts } from "../observe/actor-hosts.ts";
 import type { Asker } from "../observe/ask.ts";
 import { CallerSearch } from "../observe/caller-search.ts";
@@ -16,13 +17,17 @@ import { RequestSearch } from "../observe/request-search.ts";
 import { TraceSpread } from "../observe/trace-spread.ts";
 import { descriptorReader } from "../telemetry/descriptors.ts";
 import type { EventBus } from "../telemetry/events.ts";
+import { openAuditor, watchRequirements } from "./oversight.ts";
 import type { EarlyParts } from "./parts.ts";
+import { PolicyJournal } from "./policy-journal.ts";
 import { readinessOf } from "./readiness.ts";
 
 export interface Watching {
   readonly watch: MeshWatch;
   readonly requests: RequestSearch;
   readonly callers: CallerSearch;
+  readonly journal: PolicyJournal;
+  readonly auditor: Auditor;
   readonly actorHosts: ActorHosts;
 }
 
@@ -58,17 +63,25 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
     observation.spread = new TraceSpread(asker, records, (recorded) => exporter.add(recorded));
   }
   const callers = new CallerSearch(asker, (namespace) => node.access.seen.of(namespace));
+  const journal = new PolicyJournal(parts, node, asker);
+  const auditor = openAuditor(parts, node, asker);
   const watch = new MeshWatch({
     ...asker,
     history,
     roster,
     answerOther: (peer, fields) =>
-      requests.answer(peer, fields) ?? callers.answer(fields) ?? observation.spread?.answer(fields),
-    condition: () => ownCondition(sources),
+      requests.answer(peer, fields) ??
+      callers.answer(fields) ??
+      journal.versions.answer(fields) ??
+      auditor.answer(peer, fields) ??
+      observation.spread?.answer(fields),
+    condition: () => ({ ...ownCondition(sources), egress: parts.config.egress }),
+    violations: watchRequirements(parts, node),
     eventsAfter: (seq) => reportedAfter(events, seq),
     validityOf: certificateOf,
     isRevoked: parts.isRevoked,
     drills: () => node.faults.active,
+    policyChanges: () => journal.recent.list(clock.wall()),
     policiesOf: (service) =>
       policiesInForce(service as ServiceKey, {
         routing: node.routing,
@@ -79,7 +92,7 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
         limitsOf: (key) => node.limits.policiesOf(key),
       }),
   });
-  return { watch, requests, callers, actorHosts };
+  return { watch, requests, callers, actorHosts, journal, auditor };
 }
 
 function reportedAfter(events: EventBus, seq: number): ReportedEvent[] {
@@ -90,7 +103,7 @@ function reportedAfter(events: EventBus, seq: number): ReportedEvent[] {
       seq: event.seq,
       at: Date.parse(event.time),
       type: event.type,
-      subject: event.instance ?? event.member ?? event.memberId ?? "",
+      subject: event.instance ?? event.member ?? event.memberId ?? event.policy ?? "",
       service: event.service ?? "",
       agent: event.agent ?? "",
       detail: event.detail ?? "",

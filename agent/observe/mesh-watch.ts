@@ -9,8 +9,8 @@ import type { Timer } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import type { MemberView, MeshView } from "../../core/view.ts";
 import { Answers } from "../../observe/answers.ts";
-import type { Asked, ServiceDetail, Verdict } from "../../observe/contract.ts";
-import type { Drill, Validity } from "../../observe/facts.ts";
+import type { Asked, Finding, ServiceDetail, Verdict } from "../../observe/contract.ts";
+import type { AppliedChange, Drill, Validity } from "../../observe/facts.ts";
 import type { History } from "../../observe/history.ts";
 import { BUCKETS } from "../../observe/history.ts";
 import { Merged } from "../../observe/merged.ts";
@@ -46,6 +46,8 @@ const QUESTIONS_MAX = 4;
 /** Of all peers together, in a second. */
 const ANSWERS_PER_SECOND_MAX = 500;
 
+type Answer = Promise<Uint8Array> | Uint8Array | undefined;
+
 export interface WatchSources extends Asker {
   readonly history: History;
   readonly roster: Roster;
@@ -55,9 +57,12 @@ export interface WatchSources extends Asker {
   readonly validityOf: (member: NodeId) => Validity | undefined;
   readonly isRevoked: (member: NodeId) => boolean;
   readonly drills: () => readonly Drill[];
+  readonly policyChanges: () => readonly AppliedChange[];
+  /** Findings for violated requirements, given the egress setting of each agent that has answered. */
+  readonly violations: (egress: ReadonlyMap<string, string>) => readonly Finding[];
   readonly policiesOf: (service: string) => ServiceDetail["policies"];
   /** The answer to a peer's query of another kind, if it is supported. */
-  readonly answerOther: (peer: NodeId, fields: Record<string, unknown>) => Uint8Array | undefined;
+  readonly answerOther: (peer: NodeId, fields: Record<string, unknown>) => Answer;
 }
 
 export class MeshWatch {
@@ -125,7 +130,8 @@ export class MeshWatch {
     }
     const fields = decodeQuestion(payload);
     const answer = fields === undefined ? undefined : this.#answerTo(peer, fields);
-    if (answer !== undefined) respond(undefined, answer);
+    if (answer instanceof Promise) void answer.then((bytes) => respond(undefined, bytes));
+    else if (answer !== undefined) respond(undefined, answer);
     else {
       const message = "this agent does not support the query";
       respond(new GrapevineError("unsupported", message), undefined);
@@ -137,7 +143,7 @@ export class MeshWatch {
     this.#interestUntil = 0;
   }
 
-  #answerTo(peer: NodeId, fields: Record<string, unknown>): Uint8Array | undefined {
+  #answerTo(peer: NodeId, fields: Record<string, unknown>): Answer {
     const { answerOther } = this.#sources;
     const question = readReportQuestion(fields);
     if (question === undefined) return answerOther(peer, fields);
@@ -174,6 +180,8 @@ export class MeshWatch {
       surroundings: surroundingsAt(present, roster.gone(), moment),
       certificates,
       drills: drills(),
+      violations: this.#sources.violations,
+      policyChanges: this.#sources.policyChanges(),
       asked: this.#askedOf(merged, present),
       notAsked: this.#notAsked,
       policiesOf,

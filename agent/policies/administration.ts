@@ -25,13 +25,14 @@ import {
   signPolicy,
   validateSigner,
 } from "../../membership/policies/statement.ts";
+import type { PolicySignature } from "../../observe/contract.ts";
 import { hasEnded, withoutEnded } from "../../policies/documents/injected-faults.ts";
 import { PolicyIndex } from "../../policies/documents/policy-index.ts";
 import { gatewayPorts } from "../../policies/gateways/gateway-routing.ts";
 import { CompiledRouting } from "../../policies/routes/routing.ts";
 import type { ServiceSpec } from "../../policies/routes/specs.ts";
 import { bypassWarnings } from "../../policies/services/warnings.ts";
-import { type MeshFacts, PARENT_ONLY_ROUTED, statusOf } from "../../policies/status.ts";
+import { type MeshFacts, statusOf } from "../../policies/status.ts";
 import type { NodeIdentity } from "../../transport/identity/node-identity.ts";
 import type { StoredPolicy } from "../../transport/storage/contract.ts";
 import { validateUpdate } from "./broken-updates.ts";
@@ -44,6 +45,8 @@ import {
   withGateways,
 } from "./preview.ts";
 import { isPlainSecret, readersOf, withoutSeals } from "./secrets.ts";
+import { type IsRevoked, signatureOf, signerOf } from "./signature.ts";
+import { problemsInStatus } from "./status-problems.ts";
 import { mistakeInSigned, readObjects, titleOf } from "./submitted.ts";
 
 /** A live agent whose certificate lets it serve Gateways. */
@@ -62,6 +65,7 @@ export interface AdministrationSeams {
   readonly persist: (policies: readonly StoredPolicy[]) => Promise<void>;
   readonly identity: () => Pick<NodeIdentity, "name" | "signer" | "certificate">;
   readonly check: OwnerCheck;
+  readonly isRevoked: IsRevoked;
   readonly wall: () => WallMillis;
   readonly view: () => MeshView;
   readonly routing: () => CompiledRouting;
@@ -96,25 +100,19 @@ interface KeyedChange {
   readonly change: PolicyChange["change"];
 }
 
-interface WithConditions {
-  readonly conditions?: readonly StatusCondition[];
+export interface Signing {
+  readonly namespace: string;
+  readonly secretReaders: readonly SecretReader[];
+  /** Hashes of versions whose signer is revoked: applying the same content signs it anew. */
+  readonly revokedVersions?: readonly string[];
 }
 
-interface Status extends WithConditions {
-  readonly parents?: readonly WithConditions[];
-  readonly ancestors?: readonly WithConditions[];
-  readonly listeners?: readonly WithConditions[];
+/** An object in force, with its signature and what is wrong with it. */
+export interface Standing {
+  readonly document: PolicyDocument;
+  readonly problems: readonly string[];
+  readonly signature: PolicySignature;
 }
-
-interface StatusCondition {
-  readonly type: string;
-  readonly status: string;
-  readonly reason: string;
-  readonly message: string;
-}
-
-/** Reasons of Gateways that only repeat what is wrong with a listener. */
-const SUMMARIES = ["Invalid", "ListenersNotValid"];
 
 export class PolicyAdministration {
   readonly #seams: AdministrationSeams;
@@ -140,11 +138,39 @@ export class PolicyAdministration {
       return {
         ...object,
         metadata: { ...metadata, generation, creationTimestamp },
-        status: statusOf(document, documents, index, facts),
+        // Only `status` may grow: what else is listed must be accepted by `apply` again.
+        status: {
+          ...statusOf(document, documents, index, facts),
+          signature: this.#signatureOf(document),
+        },
         ...(conflicts.length === 0 ? {} : { conflicts }),
       };
     });
     return shapes.sort((one, other) => (sortKey(one) < sortKey(other) ? -1 : 1));
+  }
+
+  /** Of all objects in force, or only of the one that is named. */
+  standings(only?: Omit<PolicyKey, "group">): readonly Standing[] {
+    const documents = this.#documents();
+    const index = new PolicyIndex(documents);
+    const facts = this.#facts(index);
+    const wanted = documents.filter(
+      (each) => only === undefined || titleOf(each) === titleOf(only),
+    );
+    wanted.sort((one, other) => (titleOf(one) < titleOf(other) ? -1 : 1));
+    return wanted.map((document) => {
+      const rivals = this.#seams.replica.store.versions(document).slice(1).map(signerOf);
+      const problems = [
+        ...rivals.map((signer) => `Conflict: ${signer} changed it at the same time`),
+        ...problemsInStatus(statusOf(document, documents, index, facts)),
+      ];
+      return { document, problems, signature: this.#signatureOf(document) };
+    });
+  }
+
+  #signatureOf(key: PolicyKey): PolicySignature {
+    const { replica, isRevoked } = this.#seams;
+    return signatureOf(replica.store.versions(key)[0] as PolicyStatement, isRevoked);
   }
 
   /**
@@ -215,10 +241,13 @@ export class PolicyAdministration {
   }
 
   /** What an operator needs to know to sign objects. */
-  signing(): { readonly namespace: string; readonly secretReaders: readonly SecretReader[] } {
-    const { namespace, gatewayAgents } = this.#seams;
+  signing(): Signing {
+    const { namespace, gatewayAgents, replica, isRevoked } = this.#seams;
     const secretReaders = gatewayAgents().map(({ id, gateways }) => ({ id, gateways }));
-    return { namespace, secretReaders };
+    const revokedVersions = [...replica.store.objects()]
+      .flat()
+      .flatMap(({ hash, certificate }) => (isRevoked(certificate) ? hash : []));
+    return { namespace, secretReaders, revokedVersions };
   }
 
   /** The signed versions that a new one has to name. */
@@ -322,7 +351,8 @@ export class PolicyAdministration {
     for (const { key, object } of wanted) {
       if (pieces.isOver) await pieces.next();
       const versions = withoutEnded(replica.store.versions(key), wall());
-      const draft = nextVersion(versions, key, object, wall());
+      const isOrphan = versions.some((each) => this.#seams.isRevoked(each.certificate));
+      const draft = nextVersion(versions, key, object, wall(), isOrphan);
       if (draft !== undefined) signed.push(signPolicy(draft, certificate, signer));
       else unchanged.push({ key, change: object === null ? "missing" : "unchanged" });
     }
@@ -352,7 +382,7 @@ export class PolicyAdministration {
         namespace,
         name,
         change,
-        problems: [...problemsOf(status), ...bypassesOf(document)],
+        problems: [...problemsInStatus(status), ...bypassesOf(document)],
       };
     });
   }
@@ -406,18 +436,6 @@ class Pieces {
     await setImmediate();
     this.#until = performance.now() + PIECE_MS;
   }
-}
-
-function problemsOf(status: Status = {}): readonly string[] {
-  const { parents = [], ancestors = [], listeners = [] } = status;
-  const problems = [status, ...parents, ...ancestors, ...listeners]
-    .flatMap(({ conditions = [] }) => conditions)
-    .filter(({ type, status: holds, reason }) => {
-      return (holds === "False" && type !== "Conflicted") || reason === PARENT_ONLY_ROUTED;
-    })
-    .filter(({ reason }) => !SUMMARIES.includes(reason))
-    .map(({ reason, message }) => `${reason}: ${message}`);
-  return [...new Set(problems)];
 }
 
 const REMEDY =

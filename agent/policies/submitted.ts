@@ -9,7 +9,9 @@ import { checkObject } from "./policy-file.ts";
 import { describeProblem, pathText } from "./problems.ts";
 import { withReadKeys } from "./read-keys.ts";
 
-export const titleOf = ({ kind, namespace, name }: PolicyKey) => `${kind} ${namespace}/${name}`;
+export function titleOf({ kind, namespace, name }: Omit<PolicyKey, "group">): string {
+  return namespace === "" ? `${kind} ${name}` : `${kind} ${namespace}/${name}`;
+}
 
 /** Throws `policy_invalid` with every mistake. */
 export function readObjects(

@@ -30,6 +30,9 @@ export type MeshEventType =
   | "breaker.open"
   | "breaker.half-open"
   | "breaker.closed"
+  | "policy.created"
+  | "policy.changed"
+  | "policy.deleted"
   | "link.opened"
   | "link.closed"
   | "agent.ready"
@@ -52,6 +55,8 @@ export interface MeshEventSubject {
   readonly instance?: string;
   /** Name of the agent that the instance runs on. */
   readonly agent?: string;
+  /** "HTTPRoute shop/orders". */
+  readonly policy?: string;
   readonly detail?: string;
 }
 

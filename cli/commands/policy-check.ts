@@ -1,7 +1,7 @@
 /** `grapevine policy check`: validates policy files without an agent. */
 import type { ReplayedRequest } from "../../agent/policies/preview.ts";
 import type { PolicyObject } from "../../core/policy.ts";
-import type { Call, Command } from "../command.ts";
+import { type Call, type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { FILE_FLAGS, readPolicyFiles, warn } from "../policy-files.ts";
 import { formatTable } from "../text-table.ts";
@@ -11,17 +11,35 @@ export const command: Command = {
   summary: "check policy files without applying them",
   details:
     "Needs no agent. Reports each error with file, line and column. --replay asks the agent " +
-    "which of its recent requests would be routed differently or fail.",
+    "which of its recent requests would be routed differently or fail. --require checks your " +
+    "organization's rules against the files, or without --file against the running mesh, and " +
+    "exits with 1 if one is violated.",
   positionals: [],
   flags: [
     ...FILE_FLAGS,
     { name: "replay", kind: "switch", summary: "compare with the agent's recent requests" },
+    {
+      name: "require",
+      kind: "one",
+      placeholder: "FILE",
+      summary: "file of requirements to check",
+      complete: "file",
+    },
+    {
+      name: "namespace",
+      kind: "one",
+      placeholder: "NAMESPACE",
+      summary: "namespace of objects that do not specify one",
+    },
   ],
   examples: [
     "grapevine policy check -f routes.yaml",
     "grapevine policy check -f routes.yaml --replay",
+    "grapevine policy check -f policies/ --require requirements.yaml",
   ],
   async run(call) {
+    const required = call.values.one("require");
+    if (required !== undefined) return await checkRequired(call, required);
     const { objects, warnings } = await readPolicyFiles(call);
     for (const warning of warnings) warn(call, warning);
     if (call.values.has("replay")) return await showReplay(call, objects);
@@ -30,8 +48,24 @@ export const command: Command = {
   },
 };
 
+async function checkRequired(call: Call, file: string): Promise<number> {
+  const { values } = call;
+  if (values.has("replay")) throw usageError("give either --require or --replay");
+  if (values.has("namespace") && !values.has("file")) {
+    throw usageError("--namespace applies to files; to narrow a requirement, give it `services`");
+  }
+  const files = values.has("file") ? await readPolicyFiles(call) : undefined;
+  for (const warning of files?.warnings ?? []) warn(call, warning);
+  const { showRequirements } = await import("../requirements.ts");
+  return await showRequirements(call, file, files?.objects);
+}
+
 async function showReplay(call: Call, objects: readonly PolicyObject[]): Promise<number> {
-  const answer = await call.agent().request("POST", "/v1/policies/replay", { body: { objects } });
+  const namespace = call.values.one("namespace");
+  const query = namespace === undefined ? "" : `?${new URLSearchParams({ namespace })}`;
+  const answer = await call
+    .agent()
+    .request("POST", `/v1/policies/replay${query}`, { body: { objects } });
   const changed = answer as readonly ReplayedRequest[];
   return print(call, changed, () => {
     if (changed.length === 0) return "no recent request would change\n";

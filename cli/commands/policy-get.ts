@@ -1,5 +1,6 @@
 /** `grapevine policy get`: lists the policies in force, with their status. */
 
+import type { PolicySignature } from "../../observe/contract.ts";
 import { type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { readKind } from "../policy-kinds.ts";
@@ -18,6 +19,8 @@ interface Shown {
   readonly kind: string;
   readonly metadata: { readonly name: string; readonly namespace?: string };
   readonly status: WithConditions & {
+    /** Earlier agents do not report it. */
+    readonly signature?: PolicySignature;
     readonly parents?: readonly WithConditions[];
     readonly ancestors?: readonly WithConditions[];
     readonly listeners?: readonly WithConditions[];
@@ -25,7 +28,7 @@ interface Shown {
   readonly conflicts?: readonly { readonly signer: string }[];
 }
 
-const WIDTH = 100;
+const WIDTH = 120;
 /** Reasons of Gateways that only repeat what is wrong with a listener. */
 const SUMMARIES = ["Invalid", "ListenersNotValid"];
 
@@ -35,7 +38,8 @@ export const command: Command = {
   details:
     "The status is this agent's view of the policy. The output of -o yaml can be applied again. " +
     "If several operators changed an object at the same time, one version is in force and the " +
-    "others are listed as conflicts until the object is applied again.",
+    "others are listed as conflicts until the object is applied again. An object whose signer " +
+    "was revoked stays in force, and is marked until someone else applies it.",
   positionals: [{ name: "KIND[/NAME]", required: false }],
   flags: [
     {
@@ -103,7 +107,18 @@ const COLUMNS = [
   { title: "NAMESPACE", cell: ({ metadata }: Shown) => metadata.namespace ?? "" },
   { title: "NAME", cell: ({ metadata }: Shown) => metadata.name, cut: true },
   { title: "STATUS", cell: statusCell },
+  { title: "SIGNER", cell: signerCell },
+  {
+    title: "SIGNED",
+    cell: ({ status }: Shown) => status.signature?.signedAt ?? "",
+    optional: true,
+  },
 ];
+
+function signerCell({ status: { signature } }: Shown): Cell {
+  const text = signature?.signer ?? "";
+  return signature?.signerRevoked === true ? { text: `${text} (revoked)`, style: "red" } : { text };
+}
 
 function statusCell({ status, conflicts }: Shown): Cell {
   if (conflicts !== undefined) {

@@ -4,7 +4,7 @@ import { formatClock, formatDuration, plural } from "../../observe/format.ts";
 import { useAnswer } from "../answers.ts";
 import { Empty, Panel, Scroll } from "../parts/basics.tsx";
 import { endOf } from "../parts/time-bar.tsx";
-import { linkTo } from "../place.ts";
+import { linkToSubject } from "../place.ts";
 import type { ViewProps } from "./view-props.ts";
 
 const ROWS_SHOWN = 100;
@@ -21,8 +21,7 @@ export function Events({ timeline, at, moment }: ViewProps) {
       <Panel title="Changes" aside={plural(shown.length, "change")}>
         {shown.length === 0 ? (
           <Empty title="Nothing has changed">
-            Since {formatClock(timeline.start)} no node or instance has joined, left or changed its
-            state.
+            Since {formatClock(timeline.start)} no node, instance or policy has changed.
           </Empty>
         ) : (
           <Table changes={shown} at={at} />
@@ -108,7 +107,7 @@ function Table({ changes, at }: TableProps) {
 }
 
 function Row({ change, at }: { readonly change: Change; readonly at: number | undefined }) {
-  const { subject, service, type, detail, level, seen } = change;
+  const { subject, type, detail, level, seen } = change;
   const tookMs = Math.max(...seen.map(({ afterMs }) => afterMs));
   const scaleMs = Math.max(tookMs, 200);
   return (
@@ -117,7 +116,7 @@ function Row({ change, at }: { readonly change: Change; readonly at: number | un
         <time>{formatClock(change.at, true)}</time>
       </td>
       <td>
-        <a href={linkTo(service === null ? "nodes" : `service/${service}`, at)}>{subject}</a>
+        <a href={linkToSubject(change, at)}>{subject}</a>
       </td>
       <td class={level}>
         {type} <span class="quiet">{detail}</span>

@@ -8,7 +8,7 @@ import { Panel, Remedy, Scroll, SignalCells, State } from "../parts/basics.tsx";
 import { Spark } from "../parts/chart.tsx";
 import { Graph } from "../parts/graph.tsx";
 import { endOf } from "../parts/time-bar.tsx";
-import { linkTo } from "../place.ts";
+import { linkTo, linkToSubject } from "../place.ts";
 import type { ViewProps } from "./view-props.ts";
 
 const ROWS_SHOWN = 50;
@@ -120,17 +120,15 @@ function Latest({ changes, at }: LatestProps) {
     <Panel title="Latest changes" aside={<a href={linkTo("events", at)}>all events</a>}>
       <table class="changes">
         <tbody>
-          {changes.map(({ at: when, subject, type, level, service }) => (
-            <tr key={`${when} ${subject} ${type}`}>
+          {changes.map((change) => (
+            <tr key={`${change.at} ${change.subject} ${change.type}`}>
               <td>
-                <time>{formatClock(when)}</time>
+                <time>{formatClock(change.at)}</time>
               </td>
               <td>
-                <a href={linkTo(service === null ? "nodes" : `service/${service}`, at)}>
-                  {subject}
-                </a>
+                <a href={linkToSubject(change, at)}>{change.subject}</a>
               </td>
-              <td class={level}>{type}</td>
+              <td class={change.level}>{change.type}</td>
             </tr>
           ))}
         </tbody>

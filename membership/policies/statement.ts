@@ -59,17 +59,19 @@ export interface PolicyStatement extends PolicyDraft {
 
 /**
  * Creates the version that replaces all `versions` of an object (the one in force comes first);
- * undefined if nothing would change.
+ * undefined if nothing would change, unless `isSignedAnew`.
  */
 export function nextVersion(
   versions: readonly SignedPolicy[],
   key: PolicyKey,
   object: PolicyObject | null,
   now: WallMillis,
+  isSignedAnew = false,
 ): PolicyDraft | undefined {
   const [current] = versions;
   const previous = current?.object ?? null;
-  if (versions.length <= 1 && isSame(previous, object)) return undefined;
+  const isNeeded = versions.length > 1 || (isSignedAnew && object !== null);
+  if (!isNeeded && isSame(previous, object)) return undefined;
   const { group, kind, namespace, name } = key;
   const hashes = versions.map(({ hash }) => hash);
   const older = versions.flatMap(({ basis }) => basis);

@@ -14,7 +14,7 @@ describe("completion", () => {
       "GET /v1/services": { body: [SERVICE, { ...SERVICE, namespace: "shop", name: "db" }] },
       "GET /v1/members": { body: [MEMBER] },
     });
-    expect(await candidates(agent, "re")).toEqual(["register", "reload", "revoke"]);
+    expect(await candidates(agent, "re")).toEqual(["register", "reload", "report", "revoke"]);
     expect(await candidates(agent, "ca", "")).toEqual([
       "init",
       "inspect",

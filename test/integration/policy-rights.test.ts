@@ -98,7 +98,9 @@ it("encrypts the Secrets that an operator signs", async () => {
   const { stdout } = await fleet.command(inside, ["policy", "get", "secret", "--json"]);
   expect(JSON.parse(stdout)).toMatchObject([{ readableBy: [inside.id] }]);
   const [, line = ""] = EXAMPLE_KEY.split("\n");
-  const stored = readdirSync(inside.dataDir).map((name) => join(inside.dataDir, name));
+  const stored = readdirSync(inside.dataDir, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => join(parentPath, name));
   for (const text of [stdout, ...stored.map((path) => readFileSync(path, "latin1"))]) {
     expect(text).not.toContain(line);
   }

@@ -26,6 +26,7 @@ const CONDITION: Condition = {
   delayMs: 0,
   descriptors: 10,
   descriptorsMax: 100,
+  egress: "deny",
   unready: "",
   doubts: [{ name: "c", state: "dead" }],
   detours: [{ agent: "d", ms: 9_000 }],

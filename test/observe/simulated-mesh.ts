@@ -8,7 +8,7 @@ import type { Millis, NodeId } from "../../core/types.ts";
 import type { InstanceView, MemberView } from "../../core/view.ts";
 import { Answers } from "../../observe/answers.ts";
 import type { Asked } from "../../observe/contract.ts";
-import type { Drill, Validity } from "../../observe/facts.ts";
+import type { AppliedChange, Drill, Validity } from "../../observe/facts.ts";
 import { BUCKET_MS, BUCKETS, CLIENTS, History } from "../../observe/history.ts";
 import { Merged } from "../../observe/merged.ts";
 import { type Condition, composeReport, type ReportedEvent } from "../../observe/report.ts";
@@ -56,6 +56,7 @@ export class SimulatedMesh {
   nowMs = START_MS;
   readonly certificates = new Map<string, Validity>();
   readonly drills: Drill[] = [];
+  readonly policyChanges: AppliedChange[] = [];
   /** Nodes that do not answer queries. */
   readonly silent = new Set<string>();
   readonly members = new Map<string, MemberView>();
@@ -177,8 +178,10 @@ export class SimulatedMesh {
       surroundings: surroundingsAt(this.#view, this.#roster.gone(), moment),
       certificates: this.certificates,
       drills: this.drills,
+      policyChanges: this.policyChanges,
       asked,
       notAsked: 0,
+      violations: () => [],
       policiesOf: () => [{ name: "Retries", value: "up to 2" }],
     });
   }

@@ -62,6 +62,17 @@ const IDENTITY: LocalNode["identity"] = {
   install: async () => ({ roots: [], rootsProblem: "", certificates: [] }),
 };
 
+const unsupported = () =>
+  Promise.reject(new GrapevineError("unsupported", "it takes a real agent"));
+const OVERSIGHT = {
+  policyVersions: { of: unsupported },
+  policyPage: { rows: () => [], detail: unsupported },
+  audit: { verify: unsupported, publish: unsupported, headsOf: unsupported },
+  recordAudit: () => undefined,
+  auditReport: unsupported,
+  checkRequirements: unsupported,
+};
+
 const SINK = { write: () => undefined, flush: async () => undefined };
 
 export function createFakeNode() {
@@ -77,6 +88,7 @@ export function createFakeNode() {
     settled: async () => {},
     identity: IDENTITY,
     policies: fakePolicies(() => view),
+    ...OVERSIGHT,
     events: new EventBus(() => clock.wall()),
     log,
     mesh: { answers: async (at) => answersAbout(view, clock, at) },
@@ -152,6 +164,7 @@ function fakePolicies(view: () => MeshView): PolicyAdministration {
       return { name: "a", signer: fakeSigner(peerId("a")), certificate: new Uint8Array() };
     },
     check,
+    isRevoked: () => false,
     wall: () => Date.now() as WallMillis,
     view,
     routing: () => new CompiledRouting(replica.documents(), random),
@@ -200,8 +213,10 @@ function answersAbout(view: MeshView, clock: SystemClock, at: number | undefined
     surroundings: surroundingsAt(view, [], moment),
     certificates: new Map(),
     drills: [],
+    policyChanges: [],
     asked: [{ agent: "a", answered: true, why: "" }],
     notAsked: 0,
+    violations: () => [],
     policiesOf: () => [],
   });
 }

@@ -52,6 +52,8 @@ function answersOf({ members, instances = [], revoked, events = [] }: Mesh) {
     validityOf: () => undefined,
     isRevoked: (member) => member === revoked,
     drills: () => [],
+    policyChanges: () => [],
+    violations: () => [],
     policiesOf: () => [],
     answerOther: () => undefined,
   };

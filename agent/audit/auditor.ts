@@ -1,0 +1,131 @@
+/** The audit of one agent: its log, the heads that it exchanges, and its daily totals. */
+import { join } from "node:path";
+import { GrapevineError } from "../../core/errors.ts";
+import type { Signer, Timer, Verifier } from "../../core/seams.ts";
+import { isNodeId } from "../../core/trust/fields.ts";
+import type { Millis, NodeId } from "../../core/types.ts";
+import type { AccessReport } from "../../policies/access/access-control.ts";
+import { FileFolder } from "../../transport/storage/file-folder.ts";
+import type { Asker } from "../observe/ask.ts";
+import type { AuditLog } from "./audit-log.ts";
+import { Denials } from "./denials.ts";
+import { KeptHeads } from "./heads.ts";
+import { Usage, type UsageOptions } from "./usage.ts";
+import { UsageSearch } from "./usage-search.ts";
+import { type Verification, verifyLog } from "./verify.ts";
+import { type Publication, type Testimony, Witnesses } from "./witnesses.ts";
+
+const MINUTE_MS = 60_000;
+const PUBLISH_MINUTES = 60;
+/** An agent that restarts often publishes, too. Agents that start together spread over this time. */
+const FIRST_PUBLISH_MINUTES = { min: 5, max: 15 };
+
+export interface AuditorOptions extends Pick<UsageOptions, "fingerprintOf"> {
+  readonly log: AuditLog;
+  readonly dataDir: string;
+  readonly asker: Asker;
+  readonly signer: () => Signer;
+  readonly verifier: Verifier;
+  readonly warn: (text: string) => void;
+}
+
+export class Auditor {
+  readonly usage: Usage;
+  readonly totals: UsageSearch;
+  readonly #options: AuditorOptions;
+  readonly #denials = new Denials();
+  readonly #kept: KeptHeads;
+  readonly #witnesses: Witnesses;
+  #minutesToPublish: number;
+  #timer: Timer | undefined;
+
+  constructor(options: AuditorOptions) {
+    const { log, dataDir, asker, warn, fingerprintOf } = options;
+    const folder = (path: string, what: string) =>
+      new FileFolder(path, (error) => warn(`cannot keep ${what}: ${error.message}`));
+    this.#options = options;
+    this.#kept = new KeptHeads(folder(join(log.folder, "heads"), "the heads of other agents"));
+    this.#witnesses = new Witnesses({ ...options, kept: this.#kept });
+    this.usage = new Usage({
+      folder: folder(join(dataDir, "usage"), "the daily totals of requests"),
+      wall: () => asker.clock.wall(),
+      fingerprintOf,
+    });
+    this.totals = new UsageSearch(asker, this.usage);
+    const { min, max } = FIRST_PUBLISH_MINUTES;
+    this.#minutesToPublish = min + Math.random() * (max - min);
+    this.#awaitMinute();
+  }
+
+  onVerdict(report: AccessReport): void {
+    this.usage.onVerdict(report);
+    this.#denials.onVerdict(report);
+  }
+
+  /** The answer to another agent; undefined if it asks for something else. */
+  answer(
+    peer: NodeId,
+    fields: Record<string, unknown>,
+  ): Promise<Uint8Array> | Uint8Array | undefined {
+    return this.#witnesses.answer(peer, fields) ?? this.totals.answer(fields);
+  }
+
+  /** Signs the last line, and has other agents keep that. Rejects with `storage_failed`. */
+  async publish(): Promise<Publication> {
+    const { log } = this.#options;
+    this.#denials.drain(log.record);
+    const head = await log.flush();
+    if (head !== undefined) return await this.#witnesses.publish(head);
+    const message = `the audit log cannot be written: ${log.fault}; its entries wait in memory`;
+    throw new GrapevineError("storage_failed", message);
+  }
+
+  async verify(): Promise<Verification> {
+    const { log, asker } = this.#options;
+    // Heads first: one that is published meanwhile must not name a line that was not read.
+    const testimony = await this.#witnesses.gather(asker.view().self);
+    await log.flush();
+    return await log.whilePaused(() => verifyLog(log.folder, testimony, asker.clock.wall()));
+  }
+
+  /** `member`: a name, or the id of any agent that has ever been a member. Rejects with `not_found`. */
+  async headsOf(member: string): Promise<Testimony> {
+    const { members } = this.#options.asker.view();
+    const named = [...members.values()].filter(({ name }) => name === member).map(({ id }) => id);
+    const [id, ...others] = isNodeId(member) ? [member] : named;
+    if (id !== undefined && others.length === 0) return await this.#witnesses.gather(id);
+    throw new GrapevineError(
+      "not_found",
+      id === undefined
+        ? `no member is named "${member.slice(0, 64)}"; for a former one, give its id`
+        : `several members are named ${member}; give one of their ids: ${named.join(", ")}`,
+    );
+  }
+
+  async close(): Promise<void> {
+    const { log } = this.#options;
+    this.#timer?.cancel();
+    this.#denials.drain(log.record);
+    await Promise.all([this.usage.save(), log.close()]);
+  }
+
+  /** On the minute, so that a day's total ends at midnight. */
+  #awaitMinute(): void {
+    const { clock } = this.#options.asker;
+    const at = clock.now() + MINUTE_MS - (clock.wall() % MINUTE_MS);
+    this.#timer = clock.at(at as Millis, () => this.#onMinute());
+  }
+
+  #onMinute(): void {
+    const { log, asker } = this.#options;
+    this.#awaitMinute();
+    this.#denials.drain(log.record);
+    void this.usage.save();
+    this.#minutesToPublish -= 1;
+    if (this.#minutesToPublish > 0) return;
+    this.#minutesToPublish = PUBLISH_MINUTES;
+    this.#kept.expire(asker.clock.wall());
+    // The log has reported its fault itself.
+    this.publish().catch(() => {});
+  }
+}

@@ -1,0 +1,28 @@
+/** `grapevine audit publish`: has other agents keep the head of this agent's audit log. */
+import type { Publication } from "../../agent/audit/witnesses.ts";
+import { listNames } from "../../observe/format.ts";
+import type { Command } from "../command.ts";
+import { print } from "../output.ts";
+
+export const command: Command = {
+  path: ["audit", "publish"],
+  summary: "sign the end of the audit log, and have other agents keep it",
+  details:
+    "Agents do this every hour. Afterwards, `audit verify` finds any change to the entries so " +
+    "far. Exits with 1 if no other agent has stored the head.",
+  positionals: [],
+  flags: [],
+  examples: ["grapevine audit publish"],
+  async run(call) {
+    const published = (await call.agent().request("POST", "/v1/audit/heads", {
+      timeoutMs: 60_000,
+    })) as Publication;
+    const { seq, witnesses, silent } = published;
+    if (silent.length > 0) {
+      call.terminal.err(`grapevine: warning: not stored by ${listNames(silent)}\n`);
+    }
+    const keepers = listNames(witnesses) || "no other agent";
+    print(call, published, () => `the head at entry ${seq} is kept by ${keepers}\n`);
+    return witnesses.length > 0 ? 0 : 1;
+  },
+};
