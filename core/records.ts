@@ -45,6 +45,11 @@ export class Records {
     return this.#newest.get(id) ?? this.#notable.get(id);
   }
 
+  /** All of the newest records, in any order. */
+  newest(): Recorded[] {
+    return this.#newest.all();
+  }
+
   /** The last `count` records, newest first. */
   last(count: number): DecisionRecord[] {
     return this.#newest.last(count, () => true).map(({ record }) => record);
@@ -88,6 +93,11 @@ class Ring {
       if (this.#rows.idOf(row) === id) return this.#rows.get(row).record;
     }
     return undefined;
+  }
+
+  all(): Recorded[] {
+    const length = Math.min(this.#count, this.#capacity);
+    return Array.from({ length }, (_, row) => this.#rows.get(row));
   }
 
   last(count: number, isMeant: (recorded: Recorded) => boolean): Recorded[] {

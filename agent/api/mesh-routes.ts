@@ -9,6 +9,7 @@ import { type ApiCall, type Reply, type Route, readServiceKey } from "./route.ts
 
 /** Clocks of other agents may be ahead. */
 const FUTURE_MS = 60_000;
+const PROFILE_MS = 300_000;
 const DIGITS = /^\d{1,15}$/;
 
 export const MESH_ROUTES: readonly Route[] = [
@@ -19,6 +20,13 @@ export const MESH_ROUTES: readonly Route[] = [
   ask("/v1/mesh/events", (answers) => answers.changes()),
   ask("/v1/mesh/services/*/*", showService),
   { method: "GET", path: "/v1/mesh/callers", query: ["namespace"], handle: showCallers },
+  {
+    method: "GET",
+    path: "/v1/mesh/profile",
+    query: ["lastMs"],
+    isPrivate: true,
+    handle: showProfile,
+  },
   {
     method: "GET",
     path: "/v1/mesh/requests",
@@ -45,6 +53,12 @@ async function showCallers({ node, query }: ApiCall): Promise<Reply> {
   const namespace = query.text("namespace") ?? "";
   if (!isLabel(namespace)) throw new ApiError("invalid_argument", notALabel(namespace));
   return { status: 200, body: await node.callers.list(namespace) };
+}
+
+async function showProfile({ node, query }: ApiCall): Promise<Reply> {
+  const lastMs = query.text("lastMs") ?? `${PROFILE_MS}`;
+  if (!DIGITS.test(lastMs)) throw new ApiError("invalid_argument", "lastMs must be a whole number");
+  return { status: 200, body: await node.profiles.collect(Number(lastMs)) };
 }
 
 async function findRequests(call: ApiCall): Promise<RequestList> {

@@ -22,6 +22,7 @@ import type { CallerSearch } from "../observe/caller-search.ts";
 import type { MeshWatch } from "../observe/mesh-watch.ts";
 import type { PolicyPage } from "../observe/policy-page.ts";
 import type { PolicyVersions } from "../observe/policy-versions.ts";
+import type { ProfileSearch } from "../observe/profile-search.ts";
 import type { RequestSearch } from "../observe/request-search.ts";
 import type { PolicyAdministration } from "../policies/administration.ts";
 import type { OutOfService } from "../registrations/maintenance.ts";
@@ -158,6 +159,7 @@ export interface LocalNode {
   readonly workloads: WorkloadAccounts;
   /** Who has called the services of a namespace, on all agents. */
   readonly callers: Pick<CallerSearch, "list">;
+  readonly profiles: Pick<ProfileSearch, "collect">;
 
   /** The number of active actors on this host, by type and instance. */
   activations(): readonly Activations[];

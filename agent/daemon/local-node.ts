@@ -28,6 +28,7 @@ export function createLocalNode(agent: Agent): LocalNode {
     ...oversightOf(parts),
     workloads: parts.workloads,
     callers: parts.callers,
+    profiles: parts.profiles,
     events: parts.events,
     mesh: parts.watch,
     requests: parts.requests,

@@ -13,6 +13,7 @@ import { CallerSearch } from "../observe/caller-search.ts";
 import { MeshWatch } from "../observe/mesh-watch.ts";
 import { ownCondition } from "../observe/own-condition.ts";
 import { policiesInForce } from "../observe/policies.ts";
+import { ProfileSearch } from "../observe/profile-search.ts";
 import { RequestSearch } from "../observe/request-search.ts";
 import { TraceSpread } from "../observe/trace-spread.ts";
 import { descriptorReader } from "../telemetry/descriptors.ts";
@@ -26,6 +27,7 @@ export interface Watching {
   readonly watch: MeshWatch;
   readonly requests: RequestSearch;
   readonly callers: CallerSearch;
+  readonly profiles: ProfileSearch;
   readonly journal: PolicyJournal;
   readonly auditor: Auditor;
   readonly actorHosts: ActorHosts;
@@ -65,6 +67,7 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
   const callers = new CallerSearch(asker, (namespace) => node.access.seen.of(namespace));
   const journal = new PolicyJournal(parts, node, asker);
   const auditor = openAuditor(parts, node, asker);
+  const profiles = new ProfileSearch({ ...asker, records, served, control: node.control });
   const watch = new MeshWatch({
     ...asker,
     history,
@@ -72,6 +75,7 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
     answerOther: (peer, fields) =>
       requests.answer(peer, fields) ??
       callers.answer(fields) ??
+      profiles.answer(fields) ??
       journal.versions.answer(fields) ??
       auditor.answer(peer, fields) ??
       observation.spread?.answer(fields),
@@ -92,7 +96,7 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
         limitsOf: (key) => node.limits.policiesOf(key),
       }),
   });
-  return { watch, requests, callers, actorHosts, journal, auditor };
+  return { watch, requests, callers, profiles, actorHosts, journal, auditor };
 }
 
 function reportedAfter(events: EventBus, seq: number): ReportedEvent[] {

@@ -7,6 +7,7 @@ import { readText, SCRATCH, writeHex32 } from "../../core/bytes/arena.ts";
 import type { InboundAttemptRow } from "../../core/inbound/inbound-attempt.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
+import type { Kept, Visit } from "../../observe/profile/join.ts";
 
 const KEPT_MAX = 8_000;
 /** A trace id is four numbers of eight digits. */
@@ -22,7 +23,7 @@ export interface Served {
 
 /** A request or connection that an instance is done with. */
 export type EndedVisit = Readonly<
-  Pick<InboundAttemptRow<LocalInstance>, "peer" | "registered" | "startedAt" | "trace">
+  Pick<InboundAttemptRow<LocalInstance>, "peer" | "registered" | "startedAt" | "trace" | "status">
 >;
 
 export class ServedRequests {
@@ -31,7 +32,8 @@ export class ServedRequests {
   readonly #startedMs = new Float64Array(KEPT_MAX);
   readonly #ms = new Float64Array(KEPT_MAX);
   readonly #peers: NodeId[] = [];
-  readonly #instances: string[] = [];
+  readonly #statuses = new Uint16Array(KEPT_MAX);
+  readonly #instances: LocalInstance[] = [];
   /** Traced requests so far; each has the row of its number, until another one takes it. */
   #count = 0;
 
@@ -40,7 +42,7 @@ export class ServedRequests {
     this.#onServed = onServed;
   }
 
-  add({ peer, registered, startedAt, trace }: EndedVisit, ms: number): void {
+  add({ peer, registered, startedAt, trace, status }: EndedVisit, ms: number): void {
     this.#onServed(registered, ms);
     if ((trace[0] | trace[1] | trace[2] | trace[3]) === 0) return;
     const row = this.#count % KEPT_MAX;
@@ -50,7 +52,8 @@ export class ServedRequests {
     this.#startedMs[row] = startedAt;
     this.#ms[row] = ms;
     this.#peers[row] = peer;
-    this.#instances[row] = registered.id;
+    this.#statuses[row] = status;
+    this.#instances[row] = registered;
     this.#count += 1;
   }
 
@@ -60,10 +63,23 @@ export class ServedRequests {
       if (this.#traceAt(row) !== trace) continue;
       const ms = this.#ms[row] as number;
       const startedMs = this.#startedMs[row] as number;
-      const instance = this.#instances[row] as string;
+      const { id: instance } = this.#instances[row] as LocalInstance;
       found.push({ peer: this.#peers[row] as NodeId, instance, startedMs, ms });
     }
     return found;
+  }
+
+  /** All that are kept. `offsetMs` turns this host's monotonic time into Unix time. */
+  visits(offsetMs: number): Kept<Visit> {
+    const items = this.#instances.map(({ service, id }, row) => ({
+      service,
+      instance: id,
+      trace: this.#traceAt(row),
+      atMs: (this.#startedMs[row] as number) + offsetMs,
+      ms: this.#ms[row] as number,
+      status: this.#statuses[row] as number,
+    }));
+    return { items, isFull: this.#count > KEPT_MAX };
   }
 
   #traceAt(row: number): string {

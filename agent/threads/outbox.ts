@@ -39,6 +39,7 @@ export interface ServedData {
   readonly startedAt: Millis;
   readonly ms: number;
   readonly trace: TraceId;
+  readonly status: number;
 }
 
 export class Outbox {
@@ -46,7 +47,7 @@ export class Outbox {
   readonly #clock: Clock;
   /** A row begins with the id of the request, or with all of a record that is not ordinary. */
   readonly #records = new RowPacker(VALUES, NUMBERS);
-  readonly #served = new RowPacker(3, 2 + TRACE_WORDS);
+  readonly #served = new RowPacker(3, 3 + TRACE_WORDS);
   readonly #access = new RowPacker(5, 0);
   #isWaiting = false;
   #sentAt = Number.NEGATIVE_INFINITY;
@@ -68,7 +69,7 @@ export class Outbox {
     return isCopied;
   }
 
-  addServed({ peer, registered, startedAt, trace }: EndedVisit, ms: number): void {
+  addServed({ peer, registered, startedAt, trace, status }: EndedVisit, ms: number): void {
     const { values, numbers, numbersAt } = this.#served;
     values[0] = peer;
     values[1] = registered.service;
@@ -77,6 +78,7 @@ export class Outbox {
     numbers[numbersAt + 1] = ms;
     for (let word = 0; word < TRACE_WORDS; word += 1)
       numbers[numbersAt + 2 + word] = trace[word] as number;
+    numbers[numbersAt + 2 + TRACE_WORDS] = status;
     this.#add(this.#served);
   }
 
@@ -148,6 +150,7 @@ export function deliver(
       startedAt: number(0) as Millis,
       ms: number(1),
       trace: [number(2), number(3), number(4), number(5)],
+      status: number(6),
     });
   });
 }

@@ -71,10 +71,10 @@ export class ThreadReports implements Inbox {
     this.#sources.listener.onAccess?.(report);
   }
 
-  onServed({ peer, service, instance: id, startedAt, ms, trace }: ServedData): void {
+  onServed({ peer, service, instance: id, startedAt, ms, trace, status }: ServedData): void {
     const { served, findInstance } = this.#sources;
     const registered = findInstance(service, id);
-    if (registered !== undefined) served.add({ peer, registered, startedAt, trace }, ms);
+    if (registered !== undefined) served.add({ peer, registered, startedAt, trace, status }, ms);
   }
 
   #onCall(message: Extract<ToMain, { kind: "call" }>, worker: ThreadWorker): void {

@@ -327,6 +327,13 @@ export class Membership {
     return this.#running().prober.detours(now);
   }
 
+  /** The smoothed round trips of this node's probes. */
+  roundTrips(): readonly { readonly id: NodeId; readonly ms: number }[] {
+    return [...this.#shared.peers.all()].flatMap(({ id, rttMs: ms }) =>
+      ms === undefined ? [] : { id, ms },
+    );
+  }
+
   /** Figures for metrics and `status`. */
   health(): {
     /** Present members: alive or suspect, including this node. */

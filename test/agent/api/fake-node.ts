@@ -73,6 +73,12 @@ const OVERSIGHT = {
   checkRequirements: unsupported,
 };
 
+const SEARCHES: Pick<LocalNode, "requests" | "callers" | "profiles"> = {
+  requests: { list: async () => ({ rows: [], observed: [] }), detail: async () => undefined },
+  callers: { list: async () => ({ callers: [], silent: [] }) },
+  profiles: { collect: async () => ({ hosts: [], services: [], profiles: [], silent: [] }) },
+};
+
 const SINK = { write: () => undefined, flush: async () => undefined };
 
 export function createFakeNode() {
@@ -89,10 +95,10 @@ export function createFakeNode() {
     identity: IDENTITY,
     policies: fakePolicies(() => view),
     ...OVERSIGHT,
+    ...SEARCHES,
     events: new EventBus(() => clock.wall()),
     log,
     mesh: { answers: async (at) => answersAbout(view, clock, at) },
-    requests: { list: async () => ({ rows: [], observed: [] }), detail: async () => undefined },
     sessions: new Sessions("a", false, clock),
     now: () => clock.now(),
     wall: () => clock.wall(),
@@ -125,7 +131,6 @@ export function createFakeNode() {
     },
     activations: () => [],
     virtualAddress: () => undefined,
-    callers: { list: async () => ({ callers: [], silent: [] }) },
     workloads: WORKLOADS,
     forwards: () => [...forwards.values()],
     addForward: async (forward) => {

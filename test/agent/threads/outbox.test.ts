@@ -70,7 +70,12 @@ it("everything arrives as it was reported, and in the same order", () => {
         sent.records.push(record);
         const service = one as ServiceKey;
         const trace: TraceId = [1, ms, -3, 4];
-        const served = { peer: "peer" as NodeId, startedAt: (ms / 2) as Millis, trace };
+        const served = {
+          peer: "peer" as NodeId,
+          startedAt: (ms / 2) as Millis,
+          trace,
+          status: 503,
+        };
         const registered = { service, id: other, protocol: "http", ports: [] } as const;
         outbox.addServed({ ...served, registered }, ms);
         sent.served.push({ ...served, service, instance: other, ms });

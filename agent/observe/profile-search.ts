@@ -1,0 +1,78 @@
+/** Asks all agents for the profile of their traffic, and answers them with that of this host. */
+import { decode, encode } from "../../core/codec.ts";
+import { RECORDS_NEWEST_MAX } from "../../core/limits.ts";
+import type { Records } from "../../core/records.ts";
+import { isWhole } from "../../core/trust/fields.ts";
+import type { NodeId } from "../../core/types.ts";
+import type { ControlLoop } from "../../membership/control-loop.ts";
+import { type MeshProfile, type Profile, readProfile } from "../../observe/profile/contract.ts";
+import { layoutOf, profileOf } from "../../observe/profile/summarize.ts";
+import { nameOfMember } from "../../observe/surroundings.ts";
+import type { ServedRequests } from "../telemetry/served-requests.ts";
+import { type Asker, ask, forEachPeer } from "./ask.ts";
+
+const KIND = "profile";
+/** A profile takes tens of milliseconds, so a peer must not make this agent compute one after another. */
+const REUSED_MS = 3_000;
+
+export interface ProfileSources extends Asker {
+  readonly records: Records;
+  readonly served: ServedRequests;
+  readonly control: Pick<ControlLoop, "withMembership">;
+}
+
+export class ProfileSearch {
+  readonly #sources: ProfileSources;
+  #answer: { readonly bytes: Uint8Array; readonly at: number } | undefined;
+
+  constructor(sources: ProfileSources) {
+    this.#sources = sources;
+  }
+
+  async collect(lastMs: number): Promise<MeshProfile> {
+    const view = this.#sources.view();
+    const profiles: MeshProfile["profiles"][number][] = [];
+    const silent: string[] = [];
+    const question = { kind: KIND, lastMs };
+    const up = [...view.members.values()].filter(({ state }) =>
+      ["alive", "suspect"].includes(state),
+    );
+    await forEachPeer(up, async (member) => {
+      // A busy agent may miss the first deadline, but has its answer ready for the second.
+      const askOnce = async () => (await ask(this.#sources, member, question)).reply;
+      const reply = member.self
+        ? encode(this.#own(lastMs))
+        : ((await askOnce()) ?? (await askOnce()));
+      const profile = reply && readProfile(decode(reply));
+      if (profile === undefined) silent.push(nameOfMember(member));
+      else profiles.push({ ...profile, agent: nameOfMember(member) });
+    });
+    return { ...layoutOf(view), profiles, silent: silent.sort() };
+  }
+
+  /** The answer to another agent; undefined if it asks for something else. */
+  answer({ kind, lastMs }: Record<string, unknown>): Uint8Array | undefined {
+    if (kind !== KIND || !isWhole(lastMs, Number.MAX_SAFE_INTEGER)) return undefined;
+    const { clock } = this.#sources;
+    if (this.#answer === undefined || clock.now() - this.#answer.at >= REUSED_MS) {
+      this.#answer = { bytes: encode(this.#own(lastMs)), at: clock.now() };
+    }
+    return this.#answer.bytes;
+  }
+
+  #own(lastMs: number): Profile {
+    const { clock, records, served, control, view } = this.#sources;
+    const { members, self } = view();
+    const items = records.newest();
+    const sent = { items, isFull: items.length >= RECORDS_NEWEST_MAX };
+    const zoneOf = (id: NodeId) => members.get(id)?.zone;
+    let roundTrips: Profile["roundTrips"] = [];
+    control.withMembership((membership) => {
+      roundTrips = membership
+        .roundTrips()
+        .map(({ id, ms }) => ({ isSameZone: zoneOf(id) === zoneOf(self), ms }));
+    });
+    const visits = served.visits(clock.wall() - clock.now());
+    return { ...profileOf(visits, sent, clock.wall(), lastMs), roundTrips };
+  }
+}

@@ -1,0 +1,76 @@
+/** Finds, among the recent requests of one host, the calls that an instance made for each that it served. */
+import type { DecisionRecord } from "../../core/record.ts";
+import { traceIdOf } from "../trace.ts";
+
+/** A request that an instance of this host has served. */
+export interface Visit {
+  readonly service: string;
+  readonly instance: string;
+  readonly trace: string;
+  /** Unix milliseconds. */
+  readonly atMs: number;
+  readonly ms: number;
+  /** 0 without a response. */
+  readonly status: number;
+}
+
+/** A request that was sent from this host. */
+export interface Sent {
+  readonly from: string;
+  readonly record: DecisionRecord;
+}
+
+export interface Kept<Item> {
+  readonly items: readonly Item[];
+  /** Older ones have been dropped. */
+  readonly isFull: boolean;
+}
+
+export interface JoinedVisit extends Visit {
+  readonly calls: Sent[];
+  /** Other requests that its instance had when it arrived. */
+  found: number;
+}
+
+/** Records begin at whole milliseconds. */
+export const ROUNDING_MS = 1.5;
+/** Requests of one trace at one service that are considered for a call. */
+const CANDIDATES_MAX = 64;
+
+function countFound(visits: readonly JoinedVisit[]): void {
+  for (const own of Map.groupBy(visits, (visit) => `${visit.service} ${visit.instance}`).values()) {
+    const ends = Float64Array.from(own, ({ atMs, ms }) => atMs + ms).sort();
+    let ended = 0;
+    for (const [started, visit] of own.entries()) {
+      while (ended < started && (ends[ended] as number) <= visit.atMs) ended += 1;
+      visit.found = started - ended;
+    }
+  }
+}
+
+/** The visits come back in the order of their arrival. */
+export function join(visits: readonly Visit[], sent: readonly Sent[]): JoinedVisit[] {
+  const joined = visits
+    .map((visit): JoinedVisit => ({ ...visit, calls: [], found: 0 }))
+    .sort((one, other) => one.atMs - other.atMs);
+  countFound(joined);
+  const byTrace = Map.groupBy(joined, ({ service, trace }) => `${service} ${trace}`);
+  const inOrder = sent.toSorted(
+    (one, other) => one.record.startedWallMs - other.record.startedWallMs,
+  );
+  for (const call of inOrder) {
+    const { startedWallMs, service } = call.record;
+    const same = byTrace.get(`${call.from} ${traceIdOf(call.record)}`) ?? [];
+    const running = same.slice(0, CANDIDATES_MAX).filter(({ atMs, ms }) => {
+      return atMs - ROUNDING_MS <= startedWallMs && startedWallMs <= atMs + ms + ROUNDING_MS;
+    });
+    // One trace can be at an instance several times at once; its calls are then shared out.
+    const made = ({ calls }: JoinedVisit) =>
+      calls.filter(({ record }) => record.service === service).length;
+    const [first, ...others] = running;
+    others
+      .reduce((best, visit) => (made(visit) < made(best) ? visit : best), first as JoinedVisit)
+      ?.calls.push(call);
+  }
+  return joined;
+}
