@@ -1,6 +1,7 @@
 /** The services whose requests an object can affect. */
 import { serviceKey } from "../core/names.ts";
 import type { PolicyDocument } from "../core/policy.ts";
+import { accessTargetsOf, isAccessPolicy } from "./access/access-table.ts";
 import { BACKEND_TLS_KIND } from "./documents/backend-tls.ts";
 import { EXTERNAL_HOST_KIND } from "./documents/external-hosts.ts";
 import { OWN_GROUP, problemsOf } from "./documents/kinds.ts";
@@ -10,6 +11,8 @@ import { isRoute, Route } from "./routes/route.ts";
 /** "shop/orders", or "shop/*" for a whole namespace. None if this version cannot read the object. */
 export function reachOf(document: PolicyDocument): readonly string[] {
   const { group, kind, namespace, name, object } = document;
+  // An AccessPolicy is enforced even if this version does not know all its fields.
+  if (isAccessPolicy(document)) return accessTargetsOf(document) ?? [`${namespace}/*`];
   if (problemsOf(object).length > 0) return [];
   if (kind === "Service" || kind === EXTERNAL_HOST_KIND) return [serviceKey(namespace, name)];
   if (kind === "ReferenceGrant") return [`${namespace}/*`];

@@ -4,8 +4,7 @@ import { formatUtc } from "../../core/trust/utc.ts";
 import { matchesWildcard } from "../../core/wildcard.ts";
 import type { RuleTraffic } from "../../observe/contract.ts";
 import { type AccessRule, matchesCaller, rulesOf } from "../../policies/access/rules.ts";
-import { targetsOf } from "../../policies/documents/targets.ts";
-import { isDryRun } from "../../policies/reach.ts";
+import { isDryRun, reachOf } from "../../policies/reach.ts";
 import { fingerprint, formatDay, type UsageRow, withoutCallers } from "./usage.ts";
 import type { AgentUsage } from "./usage-search.ts";
 
@@ -39,8 +38,7 @@ export function decisionsOf(rows: readonly UsageRow[]): Decisions {
 }
 
 export function permissionsOf(policy: PolicyDocument, decisions: Decisions): readonly Permission[] {
-  const targets = targetsOf(policy);
-  const services = targets.length === 0 ? [`${policy.namespace}/*`] : targets;
+  const services = reachOf(policy);
   return decidedBy(policy, decisions).flatMap(({ rule, rows }) =>
     services.flatMap((service) =>
       (rule.from ?? ["*"]).map((from) => {

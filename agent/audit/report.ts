@@ -1,10 +1,15 @@
 /** The report for an auditor: what is permitted, what has happened, and how far the evidence reaches. */
+import type { PolicyDocument } from "../../core/policy.ts";
 import { rightsOf } from "../../core/trust/certificate.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import type { ServiceKey } from "../../core/types.ts";
+import { matchesWildcard } from "../../core/wildcard.ts";
 import { OUTSIDE } from "../../observe/history.ts";
 import { AccessTable, isAccessPolicy } from "../../policies/access/access-table.ts";
 import { EXTERNAL_HOST_KIND } from "../../policies/documents/external-hosts.ts";
+import { isDataPolicy } from "../../policies/privacy/data-policies.ts";
+import { specOf } from "../../policies/privacy/data-rules.ts";
+import { reachOf } from "../../policies/reach.ts";
 import { titleOf } from "../policies/submitted.ts";
 import { type Inventory, type MemberFacts, offeredServices } from "./inventory.ts";
 import { countOf, decisionsOf, type Permission, permissionsOf, rowsOf } from "./permissions.ts";
@@ -38,6 +43,7 @@ export function composeAuditReport(
   const calls = callsOf(rows.filter(([service]) => !service.startsWith(OUTSIDE)));
   const evidence = usage.map((each) => evidenceOf(each, members));
   const starts = evidence.flatMap(({ since }) => since || []).sort();
+  const limits = own.filter(isDataPolicy).flatMap(regionLimitOf);
   const access = new AccessTable(documents);
   return {
     version: FORMAT_VERSION,
@@ -56,7 +62,7 @@ export function composeAuditReport(
     unused: permissions.filter(isUnused),
     permissions,
     calls,
-    regions: services.map((service) => regionsOf(service, inventory)),
+    regions: services.map((service) => regionsOf(service, inventory, limits)),
     egress: egressOf(rows, own),
     certificates: members.flatMap(certificateOf),
     signers: own.map((document) => {
@@ -98,13 +104,37 @@ function callsOf(rows: readonly UsageRow[]) {
     });
 }
 
+interface RegionLimit {
+  readonly reach: readonly string[];
+  /** "eu-* (DataPolicy shop/customers)". */
+  readonly text: string;
+}
+
+function regionLimitOf(policy: PolicyDocument): readonly RegionLimit[] {
+  const reach = reachOf(policy);
+  const regions = reach.length === 0 ? undefined : specOf(policy).regions;
+  return regions ? [{ reach, text: `${regions.join(" or ")} (${titleOf(policy)})` }] : [];
+}
+
 /** By certificate: an agent can give itself any `--region`. */
-function regionsOf(service: ServiceKey, { view, members }: Inventory) {
+function regionsOf(
+  service: ServiceKey,
+  { view, members }: Inventory,
+  limits: readonly RegionLimit[],
+) {
   const agents = new Set(view.services.get(service)?.instances.map(({ agentName }) => agentName));
   const regions = members
     .filter(({ name }) => agents.has(name))
     .map(({ certificate }) => certificate?.region || "none");
-  return { service, regions: [...new Set(regions)].sort(), agents: [...agents].sort() };
+  const restrictedTo = limits
+    .filter(({ reach }) => reach.some((pattern) => matchesWildcard(pattern, service)))
+    .map(({ text }) => text);
+  return {
+    service,
+    regions: [...new Set(regions)].sort(),
+    restrictedTo,
+    agents: [...agents].sort(),
+  };
 }
 
 /** Servers that an XBackend declares, then those that callers have asked the proxy for. */

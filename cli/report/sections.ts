@@ -56,7 +56,12 @@ const LAYOUTS: { readonly [Name in SectionName]: Layout<Name> } = {
   regions: {
     title: "Regions",
     note: "Where instances run now, by the certificates of their agents.",
-    columns: { service: "Service", regions: "Regions", agents: "Agents" },
+    columns: {
+      service: "Service",
+      regions: "Regions",
+      restrictedTo: "Restricted to",
+      agents: "Agents",
+    },
   },
   egress: {
     title: "Egress",

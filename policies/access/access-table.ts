@@ -89,12 +89,18 @@ function accessOf(policies: readonly Policy[]): ServiceAccess {
   };
 }
 
+/** Undefined for all services of its namespace. */
+export function accessTargetsOf(document: PolicyDocument): readonly ServiceKey[] | undefined {
+  const { spec } = document.object;
+  const { targetRefs } = isRecord(spec) ? spec : {};
+  return Array.isArray(targetRefs) && targetRefs.every(isRecord) ? targetsOf(document) : undefined;
+}
+
 function readPolicy(document: PolicyDocument): Policy {
   const { spec } = document.object;
-  const { targetRefs, dryRun } = isRecord(spec) ? spec : {};
-  const isNamed = Array.isArray(targetRefs) && targetRefs.every(isRecord);
+  const { dryRun } = isRecord(spec) ? spec : {};
   return {
-    targets: isNamed ? targetsOf(document) : undefined,
+    targets: accessTargetsOf(document),
     isDryRun: dryRun === true,
     rules: rulesOf(document),
   };

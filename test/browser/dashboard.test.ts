@@ -89,6 +89,22 @@ describe.skipIf(command === undefined)("the dashboard in a browser", () => {
     await listener.close();
   });
 
+  it("leads from the policies to one's history and its rollback", { timeout: 60_000 }, async () => {
+    const listener = await serveDashboard(troubledShop());
+    const page = await (browser as Browser).open(`http://${listener.address}/`);
+    await until(page, `${HEADING} === "Requests are failing"`);
+    await page.press("5");
+    await until(page, `document.querySelector("main td .tag")?.textContent === "revoked"`);
+    await page.evaluate(`document.querySelector("main td a").click()`);
+    await until(page, `${HEADING} === "HTTPRoute default/cart"`);
+    expect(await page.evaluate(`document.querySelector("main .copy code").textContent`)).toBe(
+      "grapevine policy rollback httproute/cart --namespace default --to 1",
+    );
+    expect(await violations(page)).toEqual([]);
+    expect(page.errors).toEqual([]);
+    await listener.close();
+  });
+
   it("can be used with the keyboard alone", { timeout: 60_000 }, async () => {
     const listener = await serveDashboard(troubledShop());
     const page = await (browser as Browser).open(`http://${listener.address}/`);

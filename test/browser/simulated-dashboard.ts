@@ -3,9 +3,48 @@ import type { LocalNode } from "../../agent/api/node.ts";
 import { answerReadOnly } from "../../agent/api/read-only.ts";
 import { type AdminListener, createAdminListener } from "../../agent/telemetry/admin.ts";
 import { MetricsRegistry } from "../../agent/telemetry/metrics.ts";
+import type { PolicyDetail } from "../../observe/contract.ts";
 import { detailOf, rowsOf } from "../../observe/trace.ts";
 import { failedRequest } from "../observe/sightings.ts";
 import { SimulatedMesh, type SimulatedService } from "../observe/simulated-mesh.ts";
+
+const SIGNATURE = {
+  revision: 2,
+  hash: "b".repeat(32),
+  signer: "bob",
+  signedAt: "2027-01-15T08:00:00Z",
+  signerRevoked: true,
+  acceptedBy: "fra-1",
+  acceptedAt: "2027-01-15T08:00:00Z",
+};
+const POLICY: PolicyDetail = {
+  kind: "HTTPRoute",
+  namespace: "default",
+  name: "cart",
+  dryRun: false,
+  problems: ["BackendNotFound: no agent offers default/cart-v2"],
+  signature: SIGNATURE,
+  services: ["default/cart"],
+  rules: [
+    {
+      rule: "rule 1",
+      text: "cart 100%",
+      signals: { rate: 9, errors: 0.4, p50: 3, p99: 8 },
+      today: null,
+    },
+  ],
+  versions: [
+    { ...SIGNATURE, change: "changed", state: "current", replaces: "a".repeat(32) },
+    {
+      ...SIGNATURE,
+      revision: 1,
+      hash: "a".repeat(32),
+      change: "created",
+      state: "replaced",
+      replaces: null,
+    },
+  ],
+};
 
 export function serveDashboard(mesh: SimulatedMesh): Promise<AdminListener> {
   const failed = failedRequest([0, 0, 0], [0, 0, 0], Date.now() - 20_000);
@@ -14,7 +53,13 @@ export function serveDashboard(mesh: SimulatedMesh): Promise<AdminListener> {
     detail: async () => detailOf(failed),
   };
   const wall = () => mesh.nowMs;
-  const node = { wall, requests, mesh: { answers: async (at?: number) => mesh.answers(at) } };
+  const policyPage = { rows: () => [POLICY], detail: async () => POLICY };
+  const node = {
+    wall,
+    requests,
+    policyPage,
+    mesh: { answers: async (at?: number) => mesh.answers(at) },
+  };
   return createAdminListener({
     host: "127.0.0.1",
     port: 0,

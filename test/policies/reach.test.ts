@@ -12,6 +12,7 @@ it.each<[string, object, string[]]>([
   ["HTTPRoute", ROUTE, ["shop/orders", "lab/v2"]],
   ["AccessPolicy", {}, ["shop/*"]],
   ["AccessPolicy", { targetRefs: [{ kind: "Actor", name: "cart" }] }, ["shop/actor--cart"]],
+  ["AccessPolicy", { targetRefs: [{ name: "web" }], ofALaterRelease: 1 }, ["shop/web"]],
   ["Service", { ports: [{ port: 80 }] }, ["shop/one"]],
   ["HTTPRoute", { rules: "of a later release" }, []],
 ])("finds the services that a %s affects", (kind, spec, services) => {

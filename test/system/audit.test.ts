@@ -108,7 +108,24 @@ it("finds a changed, removed or reordered line, here and in a copy on another ho
 });
 
 it("reports who may call what and who did, in every format", async () => {
-  const found = await report(db);
+  mesh.write("data.yaml", {
+    apiVersion: "grapevine.dev/v1",
+    kind: "DataPolicy",
+    metadata: { name: "cart", namespace: "shop" },
+    spec: { targetRefs: [{ name: "cart" }], regions: ["eu-*"] },
+  });
+  await mesh.output(db, "policy apply -f data.yaml --signer alice.id");
+  // Egress is denied, but the attempt is recorded.
+  expect((await get(web, "http://localhost:1/")).status).toBe(403);
+  const { value: found } = await eventually(
+    "the egress",
+    20_000,
+    () => report(db),
+    ({ egress }) => egress.length > 0,
+  );
+  expect(found.egress).toEqual([
+    { host: "localhost", declaredBy: "", callers: ["node:web-17"], requests: 1 },
+  ]);
   expect(found.isComplete).toBe(true);
   expect(found.calls.find(({ service }) => service === "shop/orders")).toMatchObject({
     caller: "node:db",
@@ -123,6 +140,7 @@ it("reports who may call what and who did, in every format", async () => {
   expect(found.regions[0]).toEqual({
     service: "shop/cart",
     regions: ["eu-west"],
+    restrictedTo: ["eu-* (DataPolicy shop/cart)"],
     agents: ["web-17"],
   });
   expect(found.evidence.map(({ egress }) => egress)).toEqual(["allow", "deny"]);

@@ -18,7 +18,13 @@ function verdict(caller: string, rule: string, isAdmitted = true) {
 
 function policy(...allow: object[]): PolicyDocument {
   const object = { spec: { targetRefs: [{ name: "orders" }], allow } };
-  return { namespace: "shop", name: "orders", object } as unknown as PolicyDocument;
+  return {
+    group: "grapevine.dev",
+    kind: "AccessPolicy",
+    namespace: "shop",
+    name: "orders",
+    object,
+  } as unknown as PolicyDocument;
 }
 
 it("keeps daily totals for 90 days, across restarts", async () => {
