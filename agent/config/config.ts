@@ -72,6 +72,8 @@ export interface AgentConfig {
   /** 0: the main thread serves requests. */
   readonly dataThreads: number | "auto";
   readonly logLevel: LogLevel;
+  /** An absolute path or "stdout"; undefined: off. */
+  readonly accessLog: string | undefined;
   /** Share of new traces that are marked as sampled, from 0 to 1. */
   readonly sampledShare: number;
   readonly propagation: Propagation;

@@ -75,6 +75,9 @@ export const FILE_PATH = format("path", /./, readPath);
 export const PATH_OR_INVITE = format("path, or the invite itself", /./, (text) =>
   isInviteText(text) ? text : readPath(text),
 );
+export const PATH_OR_STDOUT = format("path, or `stdout`", /./, (text) =>
+  text === "stdout" ? text : readPath(text),
+);
 export const TIME_SPAN = format("duration", DURATION, readDuration);
 export const THREAD_COUNT: Format<number | "auto"> = {
   type: `\`auto\` or number from 0 to ${DATA_THREADS_MAX}`,

@@ -199,6 +199,7 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
     drainTimeoutMs: merged.get("drainTimeout") ?? 15_000,
     dataLoop: merged.get("dataLoop") ?? "auto",
     dataThreads: merged.get("dataThreads") ?? "auto",
+    accessLog: merged.get("accessLog"),
     logLevel: merged.get("logLevel") ?? "info",
     sampledShare: telemetry.sampledShare,
     propagation: telemetry.propagation,

@@ -19,6 +19,7 @@ import {
   NAMESERVER_OR_OFF,
   NETWORK,
   PATH_OR_INVITE,
+  PATH_OR_STDOUT,
   SEED,
   SHORT_NAME,
   THREAD_COUNT,
@@ -289,6 +290,13 @@ export const SETTINGS = {
     summary: `least severe level to log: ${LOG_LEVELS.join(", ")}`,
     example: "debug",
     fallback: "info",
+    isReloadable: true,
+  }),
+  accessLog: setting("access-log", PATH_OR_STDOUT, {
+    placeholder: "FILE|stdout",
+    summary: "where to write a line of JSON for each request that enters the mesh here",
+    details: "A reload opens the file again, for log rotation.",
+    example: "/var/log/grapevine/access.log",
     isReloadable: true,
   }),
   dataLoop: setting("data-loop", choice(DATA_LOOPS), {

@@ -171,6 +171,7 @@ function recordReader(
     // Actor calls are only sampled, so their counts would be misleading.
     if (record.kind !== "actor") metrics.onRecord(record);
     logAccess(record);
+    observation.accessLog.add(record);
     // The exporter keeps records until it has sent their spans.
     if (!isCopied || exporter !== undefined) return;
     spares.give(recorded);

@@ -7,6 +7,7 @@ import { History } from "../../observe/history.ts";
 import { Roster } from "../../observe/roster.ts";
 import type { SystemClock } from "../../transport/clock.ts";
 import type { AgentConfig } from "../config/config.ts";
+import { AccessLog } from "../telemetry/access-log.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { MetricsRegistry } from "../telemetry/metrics.ts";
 import { Exporter } from "../telemetry/otlp/exporter.ts";
@@ -32,6 +33,7 @@ export class Observation {
   readonly delays = new RecentDelays();
   readonly traffic: Traffic;
   readonly served: ServedRequests;
+  readonly accessLog: AccessLog;
   readonly exporter: Exporter | undefined;
   /** Once there are other agents, and if there is a collector. */
   spread: TraceSpread | undefined;
@@ -41,6 +43,7 @@ export class Observation {
     if (settings !== undefined) {
       this.exporter = new Exporter({ settings, agent, clock, log, logLevel, registry });
     }
+    this.accessLog = new AccessLog(registry, log.component("telemetry"));
     this.served = new ServedRequests(createServedMetrics(registry));
     const countCall = createCallMetrics(registry);
     const onAttributed = (recorded: Recorded) => {

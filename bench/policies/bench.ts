@@ -1,8 +1,10 @@
 /**
  * What default policies add to a request: ejection, backoff, latency-aware balancing, slow start,
- * retry budget, hedging and admission, compared with policies that decide nothing. Also the time for
- * a verdict of access policies.
+ * retry budget, hedging and admission, compared with policies that decide nothing. Also what a DataPolicy
+ * and the access log add, and the time for a verdict of access policies.
  */
+import { AccessFile, type Output } from "../../agent/telemetry/access-file.ts";
+import type { DecisionRecord } from "../../core/record.ts";
 import type { Breaker, LatencyEstimate, RoutingPolicies } from "../../core/router/policy.ts";
 import { SERVICE_DEFAULTS } from "../../core/router/service-settings.ts";
 import type { ServiceKey } from "../../core/types.ts";
@@ -10,6 +12,7 @@ import { AccessTable } from "../../policies/access/access-table.ts";
 import { Admission } from "../../policies/admission.ts";
 import { Mesh } from "../../test/core/proxy-mesh.ts";
 import { accessPolicy } from "../../test/policies/access/fixture.ts";
+import { dataPolicies, dataPolicy } from "../../test/policies/privacy/fixture.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { answerAll, DataPath, SERVICES } from "../harness/data-path.ts";
 import { Measurements } from "../harness/report.ts";
@@ -17,6 +20,7 @@ import { inTurn } from "../harness/rounds.ts";
 
 const DEFAULT_ROUNDS = 15;
 const DEFAULT_SECONDS = 0.5;
+const TEMPLATES = 100;
 const RULES = 1_000;
 const RULES_PER_POLICY = 20;
 
@@ -91,11 +95,43 @@ function measureAccess(seconds: number): number {
   return (1_000 * (performance.now() - startedAt)) / judged;
 }
 
+/** Half of the templates begin like the path, and the one that matches is the last. */
+function withTemplates(mesh: Mesh): Mesh {
+  const others = Array.from({ length: TEMPLATES - 1 }, (_, at) =>
+    at % 2 === 0 ? `/things-${at}/{id}` : `/orders/{id}/part-${at}`,
+  );
+  const policy = dataPolicy({ paths: [...others, "/orders/{id}"] });
+  Object.assign(mesh.requests.options, { privacy: dataPolicies([policy], () => mesh.view) });
+  return mesh;
+}
+
+/** Formats and encodes each line. Like the sockets, its file takes no system call. */
+function accessLog(): (record: DecisionRecord) => void {
+  const output: Output = { write: (bytes, done) => done(null, bytes.length), close() {} };
+  const log = new AccessFile(output, {
+    onDropped(_lines, why) {
+      throw new Error(`the access log has dropped lines: ${why}`);
+    },
+  });
+  return (record) => log.add(record);
+}
+
+function checkRedacted({ path }: DecisionRecord): void {
+  if (path !== "/orders/{id}") throw new Error(`${path} was recorded`);
+}
+
 export function run(options: BenchOptions): Promise<Outcome> {
-  const admission = new Admission(() => SERVICE_DEFAULTS.admission);
+  const withDefaults = () =>
+    new Mesh(1, SERVICES, answerAll, [new Admission(() => SERVICE_DEFAULTS.admission)]);
   const subjects = [
-    new DataPath("default policies", new Mesh(1, SERVICES, answerAll, [admission])),
+    new DataPath("default policies", withDefaults()),
     new DataPath("no policies", new Mesh(1, SERVICES, answerAll, [], NO_POLICIES)),
+    new DataPath(
+      `DataPolicy, ${TEMPLATES} templates`,
+      withTemplates(withDefaults()),
+      checkRedacted,
+    ),
+    new DataPath("access log", withDefaults(), accessLog()),
   ];
   const seconds = options.seconds ?? DEFAULT_SECONDS;
   for (const subject of subjects) subject.measure(2 * seconds);

@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
 import { type AnyActorDefinition, connect, createNode, defineActor } from "../../index.ts";
-import { type AgentProcess, eventually, Fleet, request } from "../integration/fleet.ts";
+import { type AgentProcess, eventually, Fleet, freePort, request } from "../integration/fleet.ts";
 import { Hosts } from "./hosts.ts";
 
 const pathOf = (file: string) => fileURLToPath(new URL(`../../${file}`, import.meta.url));
@@ -118,7 +118,7 @@ it("runs the guide's commands and route against a program on another host", asyn
 
 it("answers odd requests clearly, for actors in an embedded node", async () => {
   await using fleet = new Fleet();
-  const a = await fleet.agent("a", { args: ["--data-threads", "0"] });
+  const a = await fleet.agent("a", { args: ["--data-threads", "0", "--label", "gateway=true"] });
   const options = { dev: true, name: "node", join: [a.bind], httpProxy: "127.0.0.1:0" };
   await using node = await createNode({ ...options, actors: [Echo] });
   const base = "http://actor--echo.mesh";
@@ -176,6 +176,29 @@ it("answers odd requests clearly, for actors in an embedded node", async () => {
   expect([got.status, got.headers.allow]).toEqual([405, "POST"]);
   const absent = await post(a.proxy, "http://actor--nobody.mesh/k/echo");
   expect([absent.status, absent.text]).toEqual([503, expect.stringMatching(/no live agent/)]);
+
+  const edge = await freePort();
+  const listeners = [{ name: "http", protocol: "HTTP", port: edge }];
+  const specs = {
+    Gateway: { gatewayClassName: "grapevine", listeners, addresses: [{ value: "127.0.0.1" }] },
+    HTTPRoute: {
+      parentRefs: [{ name: "edge" }],
+      rules: [{ backendRefs: [{ group: "grapevine.dev", kind: "Actor", name: "echo" }] }],
+    },
+  };
+  const apiVersion = "gateway.networking.k8s.io/v1";
+  const objects = Object.entries(specs).map(([kind, spec]) => ({
+    apiVersion,
+    kind,
+    metadata: { name: "edge" },
+    spec,
+  }));
+  await fleet.api(a, "PUT", "/v1/policies", { objects });
+  const fromOutside = () =>
+    request({ host, port: edge, method: "POST", path: "/k/echo", body: "[1]" }).catch(String);
+  await expect
+    .poll(fromOutside, { timeout: 20_000 })
+    .toMatchObject({ text: '{"key":"k","args":[1]}\n' });
 
   const endless = http.request({ host, port, method: "POST", path: `${base}/left/count`, headers });
   const [response] = await once(endless.end("[1e15]"), "response");

@@ -1,5 +1,5 @@
 /** DataPolicy on real agents, with the example of docs/privacy.md. */
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, statSync } from "node:fs";
 import type { IncomingHttpHeaders, RequestListener } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -7,7 +7,14 @@ import { gunzipSync } from "node:zlib";
 import { expect, it } from "vitest";
 import { parse } from "yaml";
 import { connect, defineActor, tell, withOptions } from "../../index.ts";
-import { type AgentProcess, Fleet, freePort, get, request } from "../integration/fleet.ts";
+import {
+  type AgentProcess,
+  eventually,
+  Fleet,
+  freePort,
+  get,
+  request,
+} from "../integration/fleet.ts";
 
 const PATIENT = { timeout: 30_000, interval: 100 };
 const GUIDE = readFileSync(new URL("../../docs/privacy.md", import.meta.url), "utf8");
@@ -116,7 +123,10 @@ async function plantedMesh(fleet: Fleet) {
     OTEL_LOGS_EXPORTER: "otlp",
   };
   const args = ["--region", "eu-west-1", "--log-level", "trace", "--label", "gateway=true"];
-  const a = await fleet.agent("a", { env, args: [...args, "--data-threads", "1"] });
+  const a = await fleet.agent("a", {
+    env,
+    args: [...args, "--data-threads", "1", "--access-log", join(fleet.directory, "access.log")],
+  });
   const b = await fleet.agent("b", {
     env,
     join: a.bind,
@@ -229,13 +239,14 @@ it("finds no planted value in any output, and without a policy no credential", a
   await expect.poll(methods, PATIENT).toContain("GET /users/{id}/orders/{order}");
 
   const outputs = await outputsOf(fleet, [a, b]);
+  outputs["access log"] = readFileSync(join(fleet.directory, "access.log"), "utf8");
   outputs["collector"] = exported.join("\n");
   expect(findIn(outputs, ALWAYS_SECRET)).toEqual([]);
   expect(findIn(outputs, PERSONAL)).toEqual([]);
   // The search finds what was sent before the policy, so it looks in the right places.
   const places = findIn(outputs, /visible@example/g).map((found) => found.split(":")[0]);
   expect(places).toEqual(
-    expect.arrayContaining(["a records", "a explain", "a log", "b log", "collector"]),
+    expect.arrayContaining(["a records", "a explain", "a log", "b log", "collector", "access log"]),
   );
   expect(outputs["collector"]).toContain('"name":"GET /users/{id}"');
   expect(outputs["a explain"]).toMatch(/key "#[0-9a-f]{16}"/);
@@ -336,9 +347,98 @@ it("keeps requests, copies, actors and records inside the certified regions", as
     expect((await observed(agent)).filter((row) => /accounts|front|users/.test(row))).toEqual([]);
   }
   const { stdout } = await fleet.command(eu, ["policy", "get", "datapolicy/customers"]);
-  expect(stdout).toMatch(/customers +InstancesOutside\n$/);
+  expect(stdout).toMatch(/customers +InstancesOutside /);
+  expect(stdout).not.toContain("upgrade");
 
   await fleet.api(eu, "DELETE", "/v1/services/shop/accounts/eu");
   for (const name of NAMES) await expect.poll(() => statusAt(eu, name), PATIENT).toBe(503);
   expect([...new Set(reached)]).toEqual(["accounts on eu"]);
+}, 180_000);
+
+it("lets a confined request out of the mesh only to a server that its policy names", async () => {
+  await using fleet = new Fleet();
+  const a = await fleet.agent("a", { args: ["--region", "eu-west-1"] });
+  const number = await fleet.server(({ headers }, response) =>
+    response.end(`${headers["x-user-email"]}`),
+  );
+  const group = "gateway.networking.x-k8s.io";
+  const server = {
+    type: "ExternalHostname",
+    externalHostname: { hostname: "localhost" },
+    port: { number },
+  };
+  const vendor = { group, kind: "XBackend", name: "vendor" };
+  await apply(
+    fleet,
+    a,
+    objectOf(`${group}/v1alpha1`)("XBackend", "vendor", server),
+    routeOf("accounts", { backendRefs: [vendor] }),
+  );
+  const answer = async () => {
+    const { status, text } = await get(a, "http://accounts.shop.mesh/", { "x-user-email": EMAIL });
+    return status === 200 ? text : status;
+  };
+  await expect.poll(answer, PATIENT).toBe(EMAIL);
+  await apply(fleet, a, EXAMPLE);
+  await expect.poll(answer, PATIENT).toBe(503);
+  const targetRefs = [...EXAMPLE.spec.targetRefs, vendor];
+  await apply(fleet, a, { ...EXAMPLE, spec: { ...EXAMPLE.spec, targetRefs } });
+  await expect.poll(answer, PATIENT).toBe("undefined");
+}, 90_000);
+
+it("logs each request with its proven caller, across a rotation, and never waits for a reader", async () => {
+  await using fleet = new Fleet();
+  const path = join(fleet.directory, "access.log");
+  const a = await fleet.agent("a", { args: ["--access-log", path] });
+  const b = await fleet.agent("b", { join: a.bind, args: ["--access-log", "stdout"] });
+  await serve(fleet, b, "accounts", (_request, response) => response.end(), a);
+  const added = await fleet.command(a, ["workload", "add", "shop/web", "--json"]);
+  const as = (password: string) => ({
+    "proxy-authorization": `Basic ${btoa(`shop.web:${password}`)}`,
+  });
+  const lastIn = async (file: string) =>
+    JSON.parse(readFileSync(file, "utf8").trimEnd().split("\n").at(-1) || "{}");
+  await get(
+    a,
+    "http://accounts.shop.mesh/proven",
+    as(new URL(JSON.parse(added.stdout).proxy).password),
+  );
+  await expect
+    .poll(() => lastIn(path), PATIENT)
+    .toMatchObject({
+      path: "/proven",
+      caller: expect.stringMatching(/\/ns\/shop\/sa\/web$/),
+      agent: "b",
+      status: 200,
+    });
+  const documented = JSON.parse(GUIDE.split("```json\n")[1]?.split("```")[0] ?? "");
+  expect(Object.keys(await lastIn(path))).toEqual(Object.keys(documented));
+
+  renameSync(path, `${path}.1`);
+  await fleet.command(a, ["reload"]);
+  await get(a, "http://accounts.shop.mesh/claimed", as("guess"));
+  await expect
+    .poll(() => lastIn(path), PATIENT)
+    .toMatchObject({
+      path: "/claimed",
+      caller: expect.stringMatching(/\/node\/a$/),
+      claimedCaller: "shop/web",
+    });
+
+  b.child.stdout?.pause();
+  const long = `http://accounts.shop.mesh/${"x".repeat(1_000)}`;
+  const metrics = async () => {
+    const answers = await Promise.all(Array.from({ length: 100 }, () => get(b, long)));
+    expect(answers.filter(({ status }) => status !== 200)).toEqual([]);
+    return await (await fetch(`http://${b.admin}/metrics`)).text();
+  };
+  await eventually("dropped lines", 90_000, metrics, (all) =>
+    /^grapevine_access_log_dropped_total [1-9]/m.test(all),
+  );
+  await expect.poll(() => b.log(), PATIENT).toContain("the access log drops lines");
+  b.child.kill("SIGTERM");
+  expect(await b.exited).toBe(0);
+  await expect(fleet.agent("c", { args: ["--access-log", join(path, "below")] })).rejects.toThrow(
+    /--access-log: cannot open/,
+  );
 }, 180_000);

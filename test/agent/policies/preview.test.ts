@@ -17,6 +17,18 @@ it("replays a request only if no header is missing that its new route depends on
   ]);
 });
 
+it("does not guess at a query or a path that was not recorded", () => {
+  const records = [{ path: "/a?…" }, { path: "/…", dataPolicy: "shop/p" }].map((fields) =>
+    decisionRecord({ kind: "http", service: ORDERS, port: 80, route: null, ...fields }),
+  );
+  const queryParams = [{ name: "beta", value: "1" }];
+  const proposed = routing(route([{ matches: [{ queryParams }], ...to("green") }, to("blue")]));
+  expect(replay(records, routing(), proposed, "default", () => true)).toMatchObject([
+    { after: "unknown: the query was not recorded" },
+    { after: "unknown: the path was not recorded" },
+  ]);
+});
+
 it("says which services no agent offers", () => {
   const request = { host: "orders.shop.mesh", path: "/", method: "GET", headers: {}, from: "shop" };
   const isOffered = (service: string) => service === ORDERS;
