@@ -23,6 +23,7 @@ import { type CallDone, CallTable } from "../../core/link/calls.ts";
 import { CALL_BYTES_MAX } from "../../core/link/config.ts";
 import type { Clock } from "../../core/seams.ts";
 import { isRecord } from "../../core/trust/fields.ts";
+import { flushAtTurnEnd } from "../../transport/loop/turn-end.ts";
 
 /** Names the workload of the program when it connects. */
 export const WORKLOAD_FIELD = "grapevine-workload";
@@ -76,6 +77,7 @@ export class ActorSocket {
   readonly #clock: Clock;
   readonly #pending: CallTable;
   readonly #delays = new Delays();
+  readonly #flushCallback = () => this.#flush();
   #nextId = 1;
   #parts: Buffer[] = [];
   #bytes = 0;
@@ -168,7 +170,7 @@ export class ActorSocket {
 
   #push(frame: Buffer): void {
     if (this.#isOver) return;
-    if (this.#parts.length === 0) setImmediate(() => this.#flush());
+    if (this.#parts.length === 0) flushAtTurnEnd(this.#flushCallback);
     this.#parts.push(frame);
     this.#bytes += frame.length;
     if (this.#bytes >= MESSAGE_BYTES) this.#flush();
