@@ -77,6 +77,7 @@ const ENTRIES: readonly Entry[] = [
   { path: ["sim", "shrink"], load: () => import("./commands/sim-shrink.ts") },
   { path: ["sim", "replay"], load: () => import("./commands/sim-replay.ts") },
   { path: ["sim", "farm"], load: () => import("./commands/sim-farm.ts") },
+  { path: ["sim", "trust"], load: () => import("./commands/sim-trust.ts") },
   { path: ["completion"], load: () => import("./commands/completion.ts") },
   { path: ["version"], load: () => import("./commands/version.ts") },
 ];

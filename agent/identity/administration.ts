@@ -6,7 +6,7 @@ import type { Signer } from "../../core/seams.ts";
 import { isNewer, readKeptCertificate, rootOf } from "../../core/trust/certificate.ts";
 import { signOfflineRequest } from "../../core/trust/request.ts";
 import type { RootHistory } from "../../core/trust/roots.ts";
-import type { NodeId } from "../../core/types.ts";
+import type { NodeId, WallMillis } from "../../core/types.ts";
 import type { PolicyStatement } from "../../membership/policies/statement.ts";
 import { isLive, type KnownMesh } from "../../membership/trust/contract.ts";
 import type { Credentials } from "../../membership/trust/credentials.ts";
@@ -72,7 +72,9 @@ export class IdentityAdministration {
     const counts = new Map(credentials.roots.current.map((root) => [root, 0]));
     for (const member of mesh.members().values()) {
       const document = isLive(member) ? mesh.documentOf(member.id) : undefined;
-      for (const root of new Set(document && rootsUsedBy(document))) {
+      for (const root of new Set(
+        document && rootsUsedBy(document, credentials, Date.now() as WallMillis),
+      )) {
         if (counts.has(root)) counts.set(root, (counts.get(root) ?? 0) + 1);
       }
     }

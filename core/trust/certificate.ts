@@ -319,10 +319,10 @@ function checkDelegation(
     return refuse("signature", `the issuer of the certificate of "${name}" is not certified`);
   }
   const isTooLong = notAfter > issuer.notAfter || notAfter - notBefore > issuer.ttlMsMax;
-  const excess =
-    isTooLong || notBefore < issuer.notBefore
-      ? "this validity period"
-      : findExcess(issuer, grantOf(certificate));
+  // A grant from the future would escape revocations, and outrank the authority's certificates.
+  const isMisdated =
+    notBefore < issuer.notBefore || delegation.grantedAt > notBefore + CLOCK_TOLERANCE_MS;
+  const excess = isTooLong || isMisdated ? "these dates" : findExcess(issuer, grantOf(certificate));
   if (excess === undefined) return undefined;
   return refuse("limits", `the issuer ${issuer.name} may not certify "${name}" with ${excess}`);
 }

@@ -165,13 +165,13 @@ export class Custody {
   }
 
   #findVictims({ retired }: RootHistory): string | undefined {
-    const { mesh } = this.#options;
+    const { mesh, credentials, clock } = this.#options;
     const outdated = nameOutdated(mesh);
     if (outdated !== "") {
       return `these members run a release that cannot follow a new root: ${outdated}; upgrade them`;
     }
     const names = nameLive(mesh, (document) =>
-      rootsUsedBy(document).some((root) => retired.has(root)),
+      rootsUsedBy(document, credentials, clock.wall()).some((root) => retired.has(root)),
     );
     if (names === "") return undefined;
     return `these members still depend on the old root: ${names}; renew their certificates first`;

@@ -50,11 +50,18 @@ export function nameOutdated(mesh: KnownMesh): string {
   return nameLive(mesh, ({ trust }) => trust === undefined);
 }
 
-/** The roots of a member's certificates. */
-export function rootsUsedBy({ certificate, trust }: OwnerDocument): NodeId[] {
+/** The roots on which a member depends. A certificate as an issuer counts only while it is valid. */
+export function rootsUsedBy(
+  { owner, certificate, trust }: OwnerDocument,
+  credentials: Credentials,
+  wall: WallMillis,
+): NodeId[] {
   const node = readKeptCertificate(certificate);
-  const issuer = trust?.issuer && readIssuer(trust.issuer);
-  return [...(node ? [rootOf(node)] : []), ...(issuer ? [issuer.authority] : [])];
+  const issuer = trust?.issuer && credentials.judgeIssuer(owner, trust.issuer, wall);
+  return [
+    ...(node ? [rootOf(node)] : []),
+    ...(typeof issuer === "object" ? [issuer.authority] : []),
+  ];
 }
 
 /** Whether the owner uses this certificate, or a newer one. */

@@ -83,6 +83,7 @@ describe("a certificate that an issuer has signed", () => {
     ["gateway", { gateways: ["shop/edge"] }],
     ["observation", { observe: ["shop/web"] }],
     ["lifetime", { notAfter: start + 25 * HOUR }],
+    ["time of its grant", { grantedAt: start + HOUR }],
     ["start", { notBefore: start - 1, notAfter: start + 2 * HOUR }],
     ["end", { notBefore: start + 90 * HOUR, notAfter: start + 101 * HOUR }],
   ])("is refused with a %s beyond the issuer's limits", (_what, change) => {

@@ -38,9 +38,12 @@ export async function hunt(
   signal?: AbortSignal,
 ): Promise<Hunt> {
   const startedAt = performance.now();
-  const args = ["sim", "farm", "--json", "--until-failure", "--profile", profile];
-  const size = ["--seeds", String(seeds), "--nodes", String(NODES), "--minutes", String(MINUTES)];
-  const { out, err } = await grapevine(tree, [...args, ...size, "--out", "found"], signal);
+  const size = ["--nodes", String(NODES), "--minutes", String(MINUTES)];
+  // Enrolment and rotation have a command of their own, with the same summary.
+  const command =
+    profile === "trust" ? ["trust"] : ["farm", "--profile", profile, ...size, "--out", "found"];
+  const args = ["sim", ...command, "--json", "--until-failure", "--seeds", String(seeds)];
+  const { out, err } = await grapevine(tree, args, signal);
   const summary = readSummary(out, err);
   const wallMs = Math.round(performance.now() - startedAt);
   const first = [...summary.failures].sort((one, other) => one.seed - other.seed)[0];

@@ -1,0 +1,173 @@
+/**
+ * The invariants of enrolment, renewal and rotation. They compare what agents do with what the operator
+ * has meant and with the true state of the other machines, never with a verdict of the code under test.
+ *
+ *   S-I1  no certificate is signed or accepted with a name or a right that its host was not given
+ *   S-I2  a single-use invite admits one key
+ *   S-I3  no issuer gives out a name that it knows a live member, or a new host, to have
+ *   S-I4  an issuer that has learnt of a revocation signs nothing more for that host
+ *   S-I5  no member moves to a root that a member which it considers alive does not trust
+ *   S-I6  no agent drops a root on which, as far as it knows, a live member depends
+ *   S-I7  a restart takes no host back to an earlier list of roots or certificate
+ *   L-I1  after the faults, the rotation ends, and all rightful hosts are members under the new root
+ *   L-I2  while nothing fails, no certificate expires
+ */
+import { type Certificate, readKeptCertificate, rootOf } from "../../core/trust/certificate.ts";
+import type { NodeId } from "../../core/types.ts";
+import { isLive } from "../../membership/trust/contract.ts";
+import { INVITED } from "./authority.ts";
+import { type Cast, REVOKED_NAME } from "./cast.ts";
+import type { Machine } from "./machine.ts";
+import type { Member, Process } from "./process.ts";
+
+export interface TrustViolation {
+  readonly checker: string;
+  readonly atMs: number;
+  readonly detail: string;
+}
+
+export class TrustCheckers {
+  /** The first of each checker. */
+  readonly violations: TrustViolation[] = [];
+  readonly #cast: Cast;
+  readonly #nowMs: () => number;
+  /** To which key each issuer has given each name. */
+  readonly #given = new Map<string, NodeId>();
+  #singleUser: NodeId | undefined;
+
+  constructor(cast: Cast, nowMs: () => number) {
+    this.#cast = cast;
+    this.#nowMs = nowMs;
+  }
+
+  onAccepted({ process }: Member, certificate: Certificate): void {
+    if (process.machine.role === "intruder") return;
+    const { peer, name, services, region, policies, gateways, observe } = certificate;
+    const holder = this.#machineOf(peer);
+    const isCertified = holder?.role === "issuer" || holder?.role === "certified";
+    const isRightful = isCertified
+      ? name === holder.label && services.join() === "shop/db"
+      : holder?.role !== "intruder" &&
+        name.startsWith("web-") &&
+        region === INVITED.region &&
+        services.join() === INVITED.services.join();
+    if (isRightful && policies.length + gateways.length + observe.length === 0) return;
+    this.#fail(
+      "S-I1",
+      `${process.machine.label} accepts ${name} with ${services.join()} for the host ${holder?.label}`,
+    );
+  }
+
+  onSigned(issuer: Member, certificate: Certificate, method: string): void {
+    const { peer, name, delegation } = certificate;
+    const { machine, credentials } = issuer.process;
+    this.onAccepted(issuer, certificate);
+    const lists = [...credentials.revocations.all()];
+    const isRevoked = lists.some(
+      ({ authority, entries }) =>
+        authority === rootOf(certificate) &&
+        entries.some(({ serial }) => serial.endsWith(REVOKED_NAME)),
+    );
+    if (name === REVOKED_NAME && isRevoked)
+      this.#fail("S-I4", `${machine.label} signs for ${name} by ${method}`);
+    if (method === "renewal") return;
+    if (delegation?.origin === this.#cast.singleUse) {
+      this.#singleUser ??= peer;
+      if (this.#singleUser !== peer) this.#fail("S-I2", `${name} is the second to use the invite`);
+    }
+    const { members } = issuer.node.view();
+    const earlier = this.#given.get(machine.label + name) ?? peer;
+    const isHeld = [...members.values()].some(
+      (each) => each.name === name && each.id !== peer && isLive(each),
+    );
+    if (isHeld || (earlier !== peer && !members.has(earlier)))
+      this.#fail("S-I3", `${machine.label} gives out ${name} again`);
+    this.#given.set(machine.label + name, peer);
+  }
+
+  /** `former`: the certificate that it had. A host whose certificate has become useless must move anyway. */
+  onMoved({ process, node }: Member, former: Certificate): void {
+    const { credentials, clock, machine } = process;
+    const { own, roots } = credentials;
+    const isForced = former.notAfter <= clock.wall() || !roots.current.includes(rootOf(former));
+    // An issuer has waited for the mesh before it signs under a new root.
+    if (
+      own === undefined ||
+      own.delegation !== undefined ||
+      rootOf(own) === rootOf(former) ||
+      isForced
+    )
+      return;
+    for (const member of node.view().members.values()) {
+      const other = this.#machineOf(member.id);
+      const theirs = other?.process?.member?.process.credentials;
+      const isKnown =
+        isLive(member) && member.name !== "" && other?.disk.credentials.histories.length === 0;
+      if (
+        !isKnown ||
+        theirs === undefined ||
+        other.wasFull ||
+        theirs.roots.current.includes(rootOf(own))
+      )
+        continue;
+      this.#fail("S-I5", `${machine.label} moves to a root that ${other.label} does not trust`);
+    }
+  }
+
+  /** Called before the agent takes the operator's list that drops the root. */
+  onDrop({ process, node }: Member, root: NodeId): void {
+    for (const member of node.view().members.values()) {
+      const certificate = readKeptCertificate(node.directory.get(member.id)?.certificate);
+      if (!isLive(member) || certificate === undefined || rootOf(certificate) !== root) continue;
+      this.#fail("S-I6", `${process.machine.label} drops the root of ${member.name}`);
+    }
+  }
+
+  onRestart(
+    { credentials: before, member }: Process,
+    { credentials: after, machine }: Process,
+  ): void {
+    if (machine.wasFull || member === undefined) return;
+    const lengthOf = ({ roots }: typeof before) => roots.histories()[0]?.length ?? 0;
+    const isEarlier = (after.own?.notBefore ?? 0) < (before.own?.notBefore ?? 0);
+    if (isEarlier || lengthOf(after) < lengthOf(before))
+      this.#fail("S-I7", `${machine.label} has lost what it had received`);
+  }
+
+  /** Called every second once the mesh has had time to recover. */
+  checkCalm(rightful: readonly Machine[]): void {
+    for (const { process, label } of rightful) {
+      const end = process?.credentials.own?.notAfter ?? 0;
+      if (process?.member && end <= process.clock.wall())
+        this.#fail("L-I2", `the certificate of ${label} has expired`);
+    }
+  }
+
+  checkEnd(rightful: readonly Machine[], root: NodeId): void {
+    for (const { process, label } of rightful) {
+      const { member, credentials, refusal } = process ?? {};
+      const fail = (what: string) => this.#fail("L-I1", `${label} ${what}`);
+      if (member === undefined || credentials?.own === undefined) {
+        fail(`is no member: ${refusal?.reason ?? "it is still waiting"}`);
+        continue;
+      }
+      if (credentials.roots.current.join() !== root) fail("does not trust just the new root");
+      if (rootOf(credentials.own) !== root)
+        fail(
+          `is under the old root: ${member.loop.renewer.problem || member.loop.custody.problem}`,
+        );
+      const { members } = member.node.view();
+      const missing = rightful.find(({ signer }) => members.get(signer.id)?.state !== "alive");
+      if (missing !== undefined) fail(`does not see ${missing.label} alive`);
+    }
+  }
+
+  #machineOf(id: NodeId): Machine | undefined {
+    return this.#cast.machines.find(({ signer }) => signer.id === id);
+  }
+
+  #fail(checker: string, detail: string): void {
+    if (this.violations.some((each) => each.checker === checker)) return;
+    this.violations.push({ checker, atMs: Math.round(this.#nowMs()), detail });
+  }
+}
