@@ -45,8 +45,9 @@ export async function findHost(call: Call): Promise<FoundHost> {
   };
   const status = await statusOf(call);
   const { dataDirHolder } = await import("../transport/storage/data-dir.ts");
-  const isMeant =
-    status !== undefined && (given === undefined || dataDirHolder(given) === status.pid);
+  // A flag outranks the variable, and the socket may be forwarded from another host.
+  const isNamed = given !== undefined && (values.has("data-dir") || !values.has("socket"));
+  const isMeant = status !== undefined && (!isNamed || dataDirHolder(given) === status.pid);
   if (isMeant && status.trust === undefined) {
     throw new GrapevineError(
       "conflict",

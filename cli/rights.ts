@@ -12,3 +12,13 @@ const TITLES: Readonly<Record<Right, string>> = {
 export function rightsRows(rights: Rights): string[][] {
   return RIGHTS.map((right) => [TITLES[right], rights[right].join(", ") || "none"]);
 }
+
+/** In one line. `names`: those that an issuer may certify. */
+export function describeRights(rights: Rights, names: readonly string[] | undefined): string {
+  const isDefault = rights.workloads.join() === rights.services.join();
+  const granted = RIGHTS.filter((right) =>
+    right === "workloads" ? !isDefault : rights[right].length > 0,
+  );
+  const words = granted.map((right) => `${right}=${rights[right].join(",") || "none"}`);
+  return [...(names ? [`names=${names.join(",")}`] : []), ...words].join(" ") || "none";
+}

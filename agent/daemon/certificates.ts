@@ -2,7 +2,7 @@
 import { type Certificate, rightsOf, rootOf } from "../../core/trust/certificate.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import type { Millis } from "../../core/types.ts";
-import { type KnownMesh, knownMeshOf, type Save } from "../../membership/trust/contract.ts";
+import { knownMeshOf, type Save } from "../../membership/trust/contract.ts";
 import { Forgers } from "../../membership/trust/forgers.ts";
 import { noticeOf, TrustLoop } from "../../membership/trust/trust-loop.ts";
 import type { TrustCondition } from "../../observe/report.ts";
@@ -58,8 +58,7 @@ export function openCertificates(parts: AgentParts, isInformed: () => boolean): 
     onRefused: ({ name, peer }, { reason }) =>
       logger.warn({ peer }, `did not certify ${name}: ${reason}`),
     onRenewalFailed: (reason) => logger.warn(`cannot renew this agent's certificate: ${reason}`),
-    onMuted: (peer) => {
-      const name = mesh.members().get(peer)?.name || peer;
+    onMuted: (peer, name) => {
       logger.warn(
         { peer },
         `${name} keeps sending bad signatures; its messages are dropped for a while`,
@@ -68,24 +67,17 @@ export function openCertificates(parts: AgentParts, isInformed: () => boolean): 
   });
   node.control.setTrust(noticeOf(credentials));
   planes.control.intercept((listener) => loop.intercept(listener));
-  parts.watch.trustCondition = () => trustCondition(loop, forgers, mesh, clock.now());
+  parts.watch.trustCondition = () => trustCondition(loop, forgers, clock.now());
   const policies = () => node.policies.store.objects();
   const sources = { loop, credentials, mesh, signer, policies, isDevelopment: identity.dev };
   return { loop, administration: new IdentityAdministration(sources) };
 }
 
-function trustCondition(
-  loop: TrustLoop,
-  forgers: Forgers,
-  mesh: KnownMesh,
-  now: Millis,
-): TrustCondition {
+function trustCondition(loop: TrustLoop, forgers: Forgers, now: Millis): TrustCondition {
   return {
     problem: loop.renewer.problem || loop.custody.problem,
     issuers: loop.issuers().filter(({ isLive }) => isLive).length,
-    forgers: forgers
-      .named(now)
-      .map(({ peer, count }) => ({ agent: mesh.members().get(peer)?.name || peer, count })),
+    forgers: forgers.named(now),
   };
 }
 

@@ -1,15 +1,34 @@
 /** `grapevine ca inspect`: shows an identity, certificate or authority without its secrets. */
 import { resolve } from "node:path";
-import { rightsOf } from "../../core/trust/certificate.ts";
+import { type Certificate, rightsOf } from "../../core/trust/certificate.ts";
+import type { Invite } from "../../core/trust/invite.ts";
+import type { IssuerCertificate } from "../../core/trust/issuer.ts";
 import type { Inspection } from "../../transport/identity/inspect.ts";
+import { isoDate } from "../authority.ts";
 import type { Command } from "../command.ts";
 import { print } from "../output.ts";
-import { rightsRows } from "../rights.ts";
-import { columns, printable } from "../text-table.ts";
+import { describeRights, rightsRows } from "../rights.ts";
+import { columns, formatTable, printable, type TableColumn } from "../text-table.ts";
+
+const COLUMNS: readonly TableColumn<Certificate | IssuerCertificate>[] = [
+  { title: "NAME", cell: ({ name }) => name },
+  { title: "KIND", cell: (each) => ("peer" in each ? "node" : "issuer") },
+  {
+    title: "SIGNED BY",
+    cell: (each) => ("peer" in each && each.delegation?.issuer.name) || "authority",
+  },
+  { title: "BECAUSE OF", cell: (each) => ("peer" in each && each.delegation?.origin) || "" },
+  { title: "VALID UNTIL", cell: ({ notAfter }) => isoDate(notAfter) },
+  { title: "REGION", cell: (each) => ("peer" in each ? each.region : each.regions.join(",")) },
+  {
+    title: "RIGHTS",
+    cell: (each) => describeRights(rightsOf(each), "peer" in each ? undefined : each.names),
+  },
+];
 
 export const command: Command = {
   path: ["ca", "inspect"],
-  summary: "show the contents of an identity or an authority",
+  summary: "show the contents of an identity, certificates, an invite or an authority",
   positionals: [{ name: "FILE", required: true, complete: "file" }],
   flags: [],
   examples: ["grapevine ca inspect a.id"],
@@ -17,23 +36,52 @@ export const command: Command = {
     const [file = ""] = call.positionals;
     const { inspectFile } = await import("../../transport/identity/inspect.ts");
     const inspection = inspectFile(resolve(call.terminal.folder, file));
-    if (inspection.kind !== "certificate") {
+    if ("warnings" in inspection) {
       for (const warning of inspection.warnings) {
         call.terminal.err(`grapevine: warning: ${warning}\n`);
       }
+    }
+    if (inspection.kind === "certificates") {
+      const certificates = inspection.certificates.map(withDates);
+      const table = () => formatTable(inspection.certificates, COLUMNS, call.terminal.style);
+      return print(
+        call,
+        { ...inspection, certificates },
+        () => `${table()}roots: ${inspection.roots.join(", ")}\n`,
+      );
     }
     return print(call, shape(inspection), () => `${columns(rows(inspection), 140)}\n`);
   },
 };
 
-function shape(inspection: Inspection): unknown {
+type Single = Exclude<Inspection, { kind: "certificates" }>;
+
+function shape(inspection: Single): unknown {
   if (inspection.kind === "authority") return inspection;
-  const { notBefore, notAfter, ...rest } = inspection.certificate;
-  const dates = { notBefore: isoDate(notBefore), notAfter: isoDate(notAfter) };
-  return { ...inspection, certificate: { ...rest, ...dates } };
+  if (inspection.kind === "invite") return { ...inspection, invite: withDates(inspection.invite) };
+  return { ...inspection, certificate: withDates(inspection.certificate) };
 }
 
-function rows(inspection: Inspection): string[][] {
+function withDates({ notBefore, notAfter, ...rest }: Pick<Certificate, "notBefore" | "notAfter">) {
+  return { ...rest, notBefore: isoDate(notBefore), notAfter: isoDate(notAfter) };
+}
+
+function inviteRows(invite: Invite): string[][] {
+  const { trustDomain, names, zone, region, addresses, notAfter, serial, issuer } = invite;
+  return [
+    ["kind", issuer === undefined ? "reusable invite" : "single-use invite"],
+    ["trust domain", trustDomain],
+    ["name", names],
+    ...Object.entries({ zone, region }).filter(([, place]) => place !== ""),
+    ...rightsRows(invite),
+    ["joins", printable(addresses.join(", "))],
+    ["valid until", isoDate(notAfter)],
+    ["serial", serial],
+  ];
+}
+
+function rows(inspection: Single): string[][] {
+  if (inspection.kind === "invite") return inviteRows(inspection.invite);
   if (inspection.kind === "authority") {
     const { trustDomain, id, createdAt, encrypted } = inspection;
     return [
@@ -61,8 +109,4 @@ function rows(inspection: Inspection): string[][] {
     ["serial", serial],
     ...(inspection.kind === "identity" ? [["trusts", inspection.roots.join(", ")]] : []),
   ];
-}
-
-function isoDate(ms: number): string {
-  return new Date(ms).toISOString();
 }

@@ -1,9 +1,10 @@
 /** `grapevine ca list`: shows what an authority has signed. */
-import { RIGHTS } from "../../core/trust/patterns.ts";
+
 import type { Listed } from "../../transport/identity/listing.ts";
 import { authorityDir, CA_FLAG, isoDate } from "../authority.ts";
 import type { Command } from "../command.ts";
 import { print } from "../output.ts";
+import { describeRights } from "../rights.ts";
 import { formatTable, type TableColumn } from "../text-table.ts";
 
 const COLUMNS: readonly TableColumn<Listed>[] = [
@@ -16,7 +17,10 @@ const COLUMNS: readonly TableColumn<Listed>[] = [
   { title: "VALID UNTIL", cell: ({ notAfter }) => `${isoDate(notAfter).slice(0, 16)}Z` },
   { title: "SERIAL", cell: ({ serial }) => serial },
   { title: "REGION", cell: ({ regions }) => regions.join(",") },
-  { title: "RIGHTS", cell: describeRights },
+  {
+    title: "RIGHTS",
+    cell: ({ rights, names }) => (rights === null ? "not recorded" : describeRights(rights, names)),
+  },
 ];
 
 export const command: Command = {
@@ -24,7 +28,7 @@ export const command: Command = {
   summary: "list the certificates, issuers and invites that an authority has signed",
   details:
     "Needs no passphrase. What issuers have signed is not known to the authority; " +
-    "`grapevine identity export --all` has it.",
+    "`grapevine ca inspect` shows it in the file of `grapevine identity export --all`.",
   positionals: [],
   flags: [
     CA_FLAG,
@@ -46,13 +50,3 @@ export const command: Command = {
     return print(call, shown, () => formatTable(rows, COLUMNS, call.terminal.style));
   },
 };
-
-function describeRights({ rights, names }: Listed): string {
-  if (rights === null) return "not recorded";
-  const isDefault = rights.workloads.join() === rights.services.join();
-  const granted = RIGHTS.filter((right) =>
-    right === "workloads" ? !isDefault : rights[right].length > 0,
-  );
-  const words = granted.map((right) => `${right}=${rights[right].join(",") || "none"}`);
-  return [...(names ? [`names=${names.join(",")}`] : []), ...words].join(" ") || "none";
-}

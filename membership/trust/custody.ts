@@ -142,15 +142,22 @@ export class Custody {
     const wall = clock.wall();
     if (kind === "node") {
       if (!credentials.isBetter(bytes, wall)) return undefined;
-      return this.#findDoubters(root) ?? this.adopt(bytes);
+      return this.#findDoubters(root) ?? this.#testDisk() ?? this.adopt(bytes);
     }
     const used = credentials.issuer && readIssuer(credentials.issuer);
     if ((used && !isNewer(delivery, used)) || this.held.problemOf(delivery, wall)) return undefined;
-    const doubters = this.#findDoubters(root);
-    if (doubters !== undefined) return doubters;
+    const obstacle = this.#findDoubters(root) ?? this.#testDisk();
+    if (obstacle !== undefined) return obstacle;
     credentials.issuer = bytes;
     this.#changed("issuer");
     return undefined;
+  }
+
+  /** Other agents drop a certificate once its owner uses it, so the owner must not lose it in a restart. */
+  #testDisk(): string | undefined {
+    const { credentials, clock } = this.#options;
+    this.#save();
+    return this.#isUnsaved && credentials.isValid(clock.wall()) ? this.#storageProblem : undefined;
   }
 
   #findDoubters(root: NodeId): string | undefined {

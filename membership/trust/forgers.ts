@@ -15,6 +15,7 @@ const NAMED_MS = 5 * 60_000;
 const FORGERS_MAX = 256;
 
 interface Forger {
+  readonly name: string;
   readonly bucket: TokenBucket;
   count: number;
   lastAt: Millis;
@@ -41,12 +42,13 @@ export class Forgers {
   }
 
   /** Returns true if the peer is muted from now on. */
-  blame(peer: NodeId, count: number, now: Millis): boolean {
+  blame(peer: NodeId, name: string, count: number, now: Millis): boolean {
     const known = this.#forgers.get(peer);
     const forger: Forger =
       known !== undefined && now - known.lastAt < NAMED_MS
         ? known
         : {
+            name,
             bucket: new TokenBucket(FORGERIES, now),
             count: 0,
             lastAt: now,
@@ -66,9 +68,9 @@ export class Forgers {
   }
 
   /** The members that were muted recently, with the number of their bad signatures. */
-  named(now: Millis): { readonly peer: NodeId; readonly count: number }[] {
+  named(now: Millis): { readonly agent: string; readonly count: number }[] {
     return [...this.#forgers]
       .filter(([, { mutedUntil, lastAt }]) => mutedUntil !== undefined && now - lastAt < NAMED_MS)
-      .map(([peer, { count }]) => ({ peer, count }));
+      .map(([, { name, count }]) => ({ agent: name, count }));
   }
 }

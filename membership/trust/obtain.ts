@@ -9,7 +9,6 @@ import { Applicant, type ApplicantOptions, type Wish } from "./applicant.ts";
 import { type Prover, renewalProver } from "./attestor.ts";
 import type { Credentials } from "./credentials.ts";
 import type { KnownIssuer } from "./fleet.ts";
-import { readDelivery } from "./held.ts";
 import type { Refusal } from "./messages.ts";
 
 export interface ObtainOptions extends ApplicantOptions {
@@ -79,7 +78,7 @@ export function adoptOwn(
     if (readHistory(bytes) !== undefined) credentials.roots.take(bytes);
     const { own } = credentials;
     const offered = readCertificate(bytes);
-    if (offered === undefined || readDelivery(bytes)?.owner !== credentials.self) continue;
+    if (offered === undefined || offered.peer !== credentials.self) continue;
     const mayMove =
       own === undefined || rootOf(own) === rootOf(offered) || !credentials.isValid(wall);
     if (mayMove && credentials.isBetter(bytes, wall))

@@ -3,6 +3,7 @@
  * roots, and keeps those of forgers from being read at all.
  */
 import type { Clock, CloseReason, ControlListener, ControlTransport } from "../../core/seams.ts";
+import { readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { Forgers } from "./forgers.ts";
 
@@ -15,7 +16,7 @@ export interface TrustListener {
   onPacket(peer: NodeId, packet: Uint8Array): void;
   /** A handshake has failed on a certificate, that of either side. */
   onRejected(address: string, reason: CloseReason): void;
-  onMuted(peer: NodeId): void;
+  onMuted(peer: NodeId, name: string): void;
 }
 
 export function sendTrustPacket(
@@ -37,6 +38,8 @@ export function interceptControl(
   forgers: Forgers,
   clock: Clock,
 ): ControlListener {
+  // From handshakes, because a forger need not publish a document.
+  const certificates = new Map<NodeId, Uint8Array>();
   const isHeard = (peer: NodeId) => {
     const verdict = forgers.screen(peer, clock.now());
     if (verdict === "hang up") transport.hangUp(peer);
@@ -44,14 +47,18 @@ export function interceptControl(
   };
   const blame = (peer: NodeId, failuresBefore: number) => {
     const count = forgers.failures() - failuresBefore;
-    if (count > 0 && forgers.blame(peer, count, clock.now())) trust.onMuted(peer);
+    if (count === 0) return;
+    const name = readKeptCertificate(certificates.get(peer))?.name ?? peer;
+    if (forgers.blame(peer, name, count, clock.now())) trust.onMuted(peer, name);
   };
   return {
     onConnected: (peer, certificate, address) => {
+      certificates.set(peer, certificate);
       loop.onConnected(peer, certificate, address);
       trust.onPeerUp(peer);
     },
     onDisconnected: (peer, reason) => {
+      certificates.delete(peer);
       trust.onPeerDown(peer);
       loop.onDisconnected(peer, reason);
     },

@@ -39,7 +39,7 @@ export interface TrustLoopOptions
   readonly prover: Prover | undefined;
   readonly seeds: () => readonly string[];
   readonly onRenewalFailed: (reason: string) => void;
-  readonly onMuted: (peer: NodeId) => void;
+  readonly onMuted: (peer: NodeId, name: string) => void;
 }
 
 /** What a node tells the mesh in its document. */
@@ -143,6 +143,9 @@ export class TrustLoop {
   #hello(peer: NodeId): Answer {
     const { roots, self } = this.#options.credentials;
     const held = this.custody.held.of(peer).map(({ bytes }) => bytes);
+    // The host may have lost the certificate that it last used, with a disk that was full or restored.
+    const { certificate: used, trust } = this.#options.mesh.documentOf(peer) ?? {};
+    const last = [used, trust?.issuer].filter((bytes) => bytes !== undefined);
     const issuers = this.issuers()
       .filter((issuer) => issuer.isLive)
       .slice(0, LISTED_ISSUERS_MAX)
@@ -150,7 +153,7 @@ export class TrustLoop {
         certificate: bytes,
         address: certificate.key === self ? "" : address,
       }));
-    return { kind: "hello", statements: [...roots.histories(), ...held], issuers };
+    return { kind: "hello", statements: [...roots.histories(), ...held, ...last], issuers };
   }
 
   #tick(): void {

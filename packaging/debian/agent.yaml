@@ -6,7 +6,8 @@
 # Agents to join: any two or three members of the mesh.
 #join: ["10.0.0.1:7946", "10.0.0.2:7946"]
 
-# Created by `grapevine ca issue`; must be readable only by the user grapevine.
+# Created by `grapevine ca issue`; must be readable only by the user grapevine. It need not exist
+# on a host that has /etc/grapevine/invite, or after `grapevine identity install`.
 identity: /etc/grapevine/identity
 
 dataDir: /var/lib/grapevine

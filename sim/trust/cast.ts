@@ -111,7 +111,7 @@ function createMachine(
     },
     wish: { name: label, isNameRequired: true },
     prover: undefined,
-    process: undefined,
+    agent: undefined,
     starts: 0,
   };
 }

@@ -40,8 +40,8 @@ export class TrustCheckers {
     this.#nowMs = nowMs;
   }
 
-  onAccepted({ process }: Member, certificate: Certificate): void {
-    if (process.machine.role === "intruder") return;
+  onAccepted({ agent }: Member, certificate: Certificate): void {
+    if (agent.machine.role === "intruder") return;
     const { peer, name, services, region, policies, gateways, observe } = certificate;
     const holder = this.#machineOf(peer);
     const isCertified = holder?.role === "issuer" || holder?.role === "certified";
@@ -54,13 +54,13 @@ export class TrustCheckers {
     if (isRightful && policies.length + gateways.length + observe.length === 0) return;
     this.#fail(
       "S-I1",
-      `${process.machine.label} accepts ${name} with ${services.join()} for the host ${holder?.label}`,
+      `${agent.machine.label} accepts ${name} with ${services.join()} for the host ${holder?.label}`,
     );
   }
 
   onSigned(issuer: Member, certificate: Certificate, method: string): void {
     const { peer, name, delegation } = certificate;
-    const { machine, credentials } = issuer.process;
+    const { machine, credentials } = issuer.agent;
     this.onAccepted(issuer, certificate);
     const lists = [...credentials.revocations.all()];
     const isRevoked = lists.some(
@@ -86,8 +86,8 @@ export class TrustCheckers {
   }
 
   /** `former`: the certificate that it had. A host whose certificate has become useless must move anyway. */
-  onMoved({ process, node }: Member, former: Certificate): void {
-    const { credentials, clock, machine } = process;
+  onMoved({ agent, node }: Member, former: Certificate): void {
+    const { credentials, clock, machine } = agent;
     const { own, roots } = credentials;
     const isForced = former.notAfter <= clock.wall() || !roots.current.includes(rootOf(former));
     // An issuer has waited for the mesh before it signs under a new root.
@@ -100,7 +100,7 @@ export class TrustCheckers {
       return;
     for (const member of node.view().members.values()) {
       const other = this.#machineOf(member.id);
-      const theirs = other?.process?.member?.process.credentials;
+      const theirs = other?.agent?.member?.agent.credentials;
       const isKnown =
         isLive(member) && member.name !== "" && other?.disk.credentials.histories.length === 0;
       if (
@@ -115,11 +115,11 @@ export class TrustCheckers {
   }
 
   /** Called before the agent takes the operator's list that drops the root. */
-  onDrop({ process, node }: Member, root: NodeId): void {
+  onDrop({ agent, node }: Member, root: NodeId): void {
     for (const member of node.view().members.values()) {
       const certificate = readKeptCertificate(node.directory.get(member.id)?.certificate);
       if (!isLive(member) || certificate === undefined || rootOf(certificate) !== root) continue;
-      this.#fail("S-I6", `${process.machine.label} drops the root of ${member.name}`);
+      this.#fail("S-I6", `${agent.machine.label} drops the root of ${member.name}`);
     }
   }
 
@@ -136,16 +136,16 @@ export class TrustCheckers {
 
   /** Called every second once the mesh has had time to recover. */
   checkCalm(rightful: readonly Machine[]): void {
-    for (const { process, label } of rightful) {
-      const end = process?.credentials.own?.notAfter ?? 0;
-      if (process?.member && end <= process.clock.wall())
+    for (const { agent, label } of rightful) {
+      const end = agent?.credentials.own?.notAfter ?? 0;
+      if (agent?.member && end <= agent.clock.wall())
         this.#fail("L-I2", `the certificate of ${label} has expired`);
     }
   }
 
   checkEnd(rightful: readonly Machine[], root: NodeId): void {
-    for (const { process, label } of rightful) {
-      const { member, credentials, refusal } = process ?? {};
+    for (const { agent, label } of rightful) {
+      const { member, credentials, refusal } = agent ?? {};
       const fail = (what: string) => this.#fail("L-I1", `${label} ${what}`);
       if (member === undefined || credentials?.own === undefined) {
         fail(`is no member: ${refusal?.reason ?? "it is still waiting"}`);

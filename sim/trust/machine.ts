@@ -40,6 +40,6 @@ export interface Machine {
   /** Its disk was full at some time, so a restart may lose what it had received. */
   wasFull?: boolean;
   isInvitedAgain?: boolean;
-  process: Process | undefined;
+  agent: Process | undefined;
   starts: number;
 }

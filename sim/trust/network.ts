@@ -25,7 +25,7 @@ export class CheckedNetwork extends Network {
       this.#machines[from.lane.host],
       this.#machines.find((each) => each.address === address),
     ];
-    const [dialer, target] = [here?.process?.member, there?.process?.member];
+    const [dialer, target] = [here?.agent?.member, there?.agent?.member];
     const isOpen =
       here &&
       there &&

@@ -107,7 +107,7 @@ export class Process {
 
 /** A process that has a certificate. */
 export class Member {
-  readonly process: Process;
+  readonly agent: Process;
   readonly node: MeshNode<LocalInstance>;
   readonly loop: TrustLoop;
   readonly #control: SimControl;
@@ -115,9 +115,9 @@ export class Member {
   readonly #shown = new Map<NodeId, Uint8Array>();
   isInformed = false;
 
-  constructor(process: Process) {
-    const { machine, site, lane, clock, credentials } = process;
-    this.process = process;
+  constructor(agent: Process) {
+    const { machine, site, lane, clock, credentials } = agent;
+    this.agent = agent;
     for (const list of machine.disk.revocations) credentials.revocations.take(list);
     const control = new SimControl({
       id: machine.signer.id,
@@ -128,7 +128,7 @@ export class Member {
       broadcast: site.broadcast,
       topics: [topicOf("")],
       onLinked: (peer, on) => {
-        const certificate = site.machineOf(peer)?.process?.credentials.certificate;
+        const certificate = site.machineOf(peer)?.agent?.credentials.certificate;
         if (on && certificate !== undefined) this.#shown.set(peer, certificate);
         else this.#shown.delete(peer);
       },
@@ -146,7 +146,7 @@ export class Member {
   }
 
   start(): void {
-    const { machine, site, lane, credentials } = this.process;
+    const { machine, site, lane, credentials } = this.agent;
     const stored = { policies: [], documents: [], peers: [...machine.disk.peers.values()] };
     this.node.control.setTrust(noticeOf(credentials));
     const seeds = site.seeds.filter((seed) => seed !== machine.address);
@@ -159,19 +159,19 @@ export class Member {
   }
 
   /** Why this member refuses the other in a handshake; undefined if it does not. */
-  refusalOf({ process: { credentials } }: Member): string | undefined {
+  refusalOf({ agent: { credentials } }: Member): string | undefined {
     return this.#judge(credentials.self, credentials.certificate ?? new Uint8Array());
   }
 
   #judge(peer: NodeId, certificate: Uint8Array): string | undefined {
-    const { credentials, clock, site } = this.process;
+    const { credentials, clock, site } = this.agent;
     const verdict = credentials.judge(peer, certificate, clock.wall());
     if (verdict.ok && peer !== credentials.self) site.onAccepted(this, verdict.certificate);
     return verdict.ok ? undefined : verdict.reason;
   }
 
   #keepUp(): void {
-    const { clock } = this.process;
+    const { clock } = this.agent;
     this.#recheck();
     clock.at((clock.now() + UPKEEP_MS) as Millis, () => this.#keepUp());
   }
@@ -183,11 +183,11 @@ export class Member {
   }
 
   #onChange(what: "certificate" | "issuer" | "roots"): void {
-    const { credentials, site } = this.process;
+    const { credentials, site } = this.agent;
     const { self, certificate = new Uint8Array() } = credentials;
     site.onChanged(this, what);
     for (const peer of what === "certificate" ? this.#shown.keys() : []) {
-      const other = site.machineOf(peer)?.process?.member;
+      const other = site.machineOf(peer)?.agent?.member;
       if (other === undefined || other.refusalOf(this) !== undefined) continue;
       if (other.#shown.has(self)) other.#shown.set(self, certificate);
     }
@@ -197,7 +197,7 @@ export class Member {
   }
 
   #createLoop(): TrustLoop {
-    const { machine, site, random, seams } = this.process;
+    const { machine, site, random, seams } = this.agent;
     const { disk } = machine;
     const saving =
       <Field extends "credentials" | "held" | "enrolments">(
@@ -231,7 +231,7 @@ export class Member {
   }
 
   #createNode(control: ControlTransport): MeshNode<LocalInstance> {
-    const { machine, site, clock, random, credentials } = this.process;
+    const { machine, site, clock, random, credentials } = this.agent;
     const { signer, address } = machine;
     return new MeshNode(
       {
@@ -278,7 +278,7 @@ export class Member {
   }
 
   #listener(): NodeListener {
-    const { machine, site, credentials } = this.process;
+    const { machine, site, credentials } = this.agent;
     const { disk } = machine;
     const nothing = () => {};
     return {

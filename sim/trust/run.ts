@@ -117,12 +117,12 @@ class TrustRun implements Site {
       method !== "renewal" && certificate.delegation?.origin === this.#cast.singleUse;
     // The answer may or may not have left by then.
     if (isSingleUse && this.#random.below(2) === 0) {
-      this.#after(this.#random.float(), () => this.#crash(issuer.process.machine, 1_000));
+      this.#after(this.#random.float(), () => this.#crash(issuer.agent.machine, 1_000));
     }
   }
 
   onChanged(member: Member, what: "certificate" | "issuer" | "roots"): void {
-    const { credentials, machine, firstCertificate } = member.process;
+    const { credentials, machine, firstCertificate } = member.agent;
     const former = this.#certificates.get(member) ?? firstCertificate;
     if (what !== "certificate" || credentials.own === undefined || former === undefined) return;
     this.#certificates.set(member, credentials.own);
@@ -153,23 +153,23 @@ class TrustRun implements Site {
   }
 
   #start(machine: Machine, former?: Process): void {
-    if (machine.process !== undefined) return;
+    if (machine.agent !== undefined) return;
     machine.starts += 1;
     this.#lanes += 1;
     this.network.reappear(machine.index);
-    machine.process = new Process(machine, this, new Lane(this.#lanes, machine.index));
-    if (former !== undefined) this.#checkers.onRestart(former, machine.process);
+    machine.agent = new Process(machine, this, new Lane(this.#lanes, machine.index));
+    if (former !== undefined) this.#checkers.onRestart(former, machine.agent);
   }
 
   #crash(machine: Machine, downMs: number): void {
-    const { process, index } = machine;
-    if (process === undefined) return;
-    machine.process = undefined;
-    process.lane.end();
+    const { agent, index } = machine;
+    if (agent === undefined) return;
+    machine.agent = undefined;
+    agent.lane.end();
     if (this.#random.below(2) === 0) this.network.vanish(index);
     else this.network.killConnections(index, "reset", "the process was killed");
     this.#mark("crash");
-    this.#after(downMs, () => this.#start(machine, process));
+    this.#after(downMs, () => this.#start(machine, agent));
   }
 
   #fault(): void {
@@ -212,11 +212,9 @@ class TrustRun implements Site {
 
   /** Runs a command on some agent, and again in each round until it returns true. */
   #operate(command: (member: Member) => boolean): void {
-    const usable = this.#rightful().flatMap(({ process, disk }) =>
-      process?.member?.isInformed &&
-      !disk.isFull &&
-      process.credentials.isValid(process.clock.wall())
-        ? [process.member]
+    const usable = this.#rightful().flatMap(({ agent, disk }) =>
+      agent?.member?.isInformed && !disk.isFull && agent.credentials.isValid(agent.clock.wall())
+        ? [agent.member]
         : [],
     );
     const member = usable[this.#random.below(Math.max(1, usable.length))];
@@ -263,9 +261,9 @@ class TrustRun implements Site {
   /** A host whose certificate has expired, and whose invite has lost its root, needs the operator. */
   #inviteAgain(): void {
     for (const machine of this.#rightful()) {
-      const { process, role, disk } = machine;
-      if (process === undefined || role === "issuer" || role === "certified") continue;
-      const isExpired = (process.credentials.own?.notAfter ?? 0) <= process.clock.wall();
+      const { agent, role, disk } = machine;
+      if (agent === undefined || role === "issuer" || role === "certified") continue;
+      const isExpired = (agent.credentials.own?.notAfter ?? 0) <= agent.clock.wall();
       if (!isExpired || machine.isInvitedAgain === true) continue;
       const invite = this.#authority.invite();
       if (disk.credentials.certificate === undefined) disk.anchors = invite.roots;

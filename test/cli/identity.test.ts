@@ -204,6 +204,9 @@ it("ca list shows nodes, issuers and invites with their rights and standing", as
     "i issuer valid eu names=web-* services=shop/*",
   ]);
   expect(JSON.parse(await run("ca list --all --json"))).toHaveLength(6);
+  expect(await run("ca inspect i.crt")).toMatch(/i +issuer +authority .* eu +names=web-\*/);
+  const invite = await run("ca inspect web.invite --json");
+  expect(JSON.parse(invite).invite).toMatchObject({ names: "web-*", addresses: ["10.0.0.1:7946"] });
 });
 
 describe("ca rotate", () => {

@@ -118,4 +118,21 @@ describe("an issuer", { timeout: 600_000 }, () => {
       expect.stringContaining("is mistyped or incomplete"),
     ]);
   });
+
+  it("is not needed for requests, and the verdict says for how long", async () => {
+    await hosts.start("last", "--invite web.invite");
+    await hosts.serve("last");
+    await hosts.stop("issuer");
+    const findings = await until(
+      "the outage is found",
+      () => hosts.findings("seed"),
+      (text) => text.includes("No issuer is up"),
+    );
+    expect(findings).toMatch(/the mesh serves for another 2[34]/);
+    await until(
+      "a call",
+      () => hosts.call("seed"),
+      (result) => result === "200 last",
+    );
+  });
 });

@@ -91,9 +91,12 @@ export class TrustedHosts implements AsyncDisposable {
   }
 
   async stop(host: string, signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
-    const running = this.#agents.get(host);
-    running?.child.kill(signal);
-    await running?.exited;
+    this.#agents.get(host)?.child.kill(signal);
+    await this.exitOf(host);
+  }
+
+  async exitOf(host: string): Promise<void> {
+    await this.#agents.get(host)?.exited;
   }
 
   /** Of the agent's latest start. */

@@ -3,13 +3,19 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
+import { decodeFileText } from "../../core/file-text.ts";
 import { type Certificate, readCertificate } from "../../core/trust/certificate.ts";
+import type { Invite } from "../../core/trust/invite.ts";
+import { type IssuerCertificate, readIssuer } from "../../core/trust/issuer.ts";
 import { AUTHORITY_FILE } from "./authority.ts";
 import { readBundle } from "./bundle.ts";
+import { readCertificateFile } from "./certificate-file.ts";
 import { invalid, kindOf, parseIdentityFile, readSecretFile } from "./files.ts";
+import { isInviteText } from "./invite-form.ts";
+import { loadInvite } from "./invite-text.ts";
 import { isSealed } from "./sealed-key.ts";
 
-const REMEDY = "specify an identity, a certificate, or the directory of an authority";
+const REMEDY = "specify an identity, certificates, an invite, or the directory of an authority";
 
 export type Inspection =
   | {
@@ -21,6 +27,12 @@ export type Inspection =
       readonly warnings: readonly string[];
     }
   | { readonly kind: "certificate"; readonly certificate: Certificate }
+  | { readonly kind: "invite"; readonly invite: Invite }
+  | {
+      readonly kind: "certificates";
+      readonly roots: readonly string[];
+      readonly certificates: readonly (Certificate | IssuerCertificate)[];
+    }
   | {
       readonly kind: "authority";
       readonly id: string;
@@ -30,12 +42,20 @@ export type Inspection =
       readonly warnings: readonly string[];
     };
 
-/** Reads an identity, a certificate, or an authority's file or directory. */
+/** Reads an identity, certificates, an invite, or an authority's file or directory. */
 export function inspectFile(path: string): Inspection {
   const file = isFolder(path) ? join(path, AUTHORITY_FILE) : path;
   const { bytes, warning } = readSecretFile(file, REMEDY);
   const bare = readCertificate(bytes);
   if (bare !== undefined) return { kind: "certificate", certificate: bare };
+  if (kindOf(bytes) === "certificates") {
+    const { roots, certificates } = readCertificateFile(file);
+    const read = certificates.flatMap((each) => readCertificate(each) ?? readIssuer(each) ?? []);
+    return { kind: "certificates", roots, certificates: read };
+  }
+  if (kindOf(bytes) === undefined && isInviteText(decodeFileText(bytes))) {
+    return { kind: "invite", invite: loadInvite(file).invite };
+  }
   if (kindOf(bytes) === "identity") {
     const { signer, trustDomain, roots, certificate, warnings } = readBundle(file);
     const read = readCertificate(certificate);

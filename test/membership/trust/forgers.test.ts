@@ -30,7 +30,7 @@ it("a member that keeps forging gets about one signature check a second, and is 
   expect(counts.read).toBe(60_000);
   expect(counts.failures).toBeLessThan(90);
   expect(counts.hangUps).toBeGreaterThan(500);
-  expect(forgers.named(clock.now())).toEqual([{ peer: FORGER, count: counts.failures }]);
+  expect(forgers.named(clock.now())).toEqual([{ agent: FORGER, count: counts.failures }]);
   clock.advance(5 * 60_000);
   expect(forgers.named(clock.now())).toEqual([]);
 });

@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, it } from "vitest";
 import { encode } from "../../../core/codec.ts";
+import { type Certificate, issueCertificate } from "../../../core/trust/certificate.ts";
 import { originEntry } from "../../../core/trust/revocations.ts";
 import type { Millis } from "../../../core/types.ts";
 import type { Attestor, Prover } from "../../../membership/trust/attestor.ts";
@@ -105,6 +106,20 @@ describe("an issuer", () => {
     });
     fc.assert(property, { seed: 1 });
   });
+});
+
+it("a host waits with the authority's new certificate until it can store it", () => {
+  let problem: string | undefined = "the disk is full";
+  const { credentials, loop } = mesh.certified("db-1", undefined, {
+    saveCredentials: () => problem,
+  });
+  const former = credentials.own as Certificate;
+  const { delegation: _, ...fields } = former;
+  loop?.take([issueCertificate({ ...fields, notBefore: former.notBefore + 1 }, mesh.root)]);
+  expect([credentials.own, loop?.custody.problem]).toEqual([former, problem]);
+  problem = undefined;
+  mesh.clock.advance(1_000);
+  expect([credentials.own?.notBefore, loop?.custody.problem]).toEqual([former.notBefore + 1, ""]);
 });
 
 describe("a renewal", () => {
