@@ -219,7 +219,7 @@ describe("release bb759c6a", () => {
         .trim()
         .split("\n")
         .slice(1)
-        .map((row) => row.split(/ +/).slice(2).join(" ")),
+        .map((row) => row.split(/ {2,}/).slice(2, 4).join(" ")),
     ).toEqual([
       "blank AmbiguousField",
       "lower ok",
