@@ -14,6 +14,7 @@ const SIMULATOR = [
   "test/sim/{defences,defences-directory,determinism,regressions,scenarios}.test.ts",
   "test/bench/swim/experiment.test.ts",
   "test/fuzz/fuzz.test.ts",
+  "test/rehearsal/{capture,commands,model,page,sweep}.test.ts",
   "test/policies/load/overload.test.ts",
 ];
 const REAL = "test/integration/sim-real.test.ts";

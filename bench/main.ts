@@ -33,6 +33,7 @@ const BENCHES: Readonly<Record<string, () => Promise<Bench>>> = {
   membership: () => import("./membership/bench.ts"),
   directory: () => import("./directory/bench.ts"),
   sim: () => import("./sim/bench.ts"),
+  rehearsal: () => import("./rehearsal/bench.ts"),
   gossip: () => import("./gossip/bench.ts"),
   swim: () => import("./swim/bench.ts"),
   policies: () => import("./policies/bench.ts"),

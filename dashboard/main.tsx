@@ -2,4 +2,5 @@
 import { render } from "preact";
 import { Page } from "./page.tsx";
 
-render(<Page />, document.body);
+// The report of a rehearsal shows it below its own results.
+render(<Page />, document.getElementById("dashboard") ?? document.body);

@@ -44,9 +44,17 @@ interface Item {
   readonly path: Path;
 }
 
+/** Takes a document that has neither `kind` nor `apiVersion`, and returns its mistakes. */
+export type ReadOther = (value: unknown) => readonly Problem[];
+
 /** `name`: the file, for messages. Empty documents are skipped, and lists are taken apart. */
-export function readPolicyText(text: string, name: string, isDeletion = false): PolicyFile {
-  const file = new PolicyFileReader(text, name, isDeletion);
+export function readPolicyText(
+  text: string,
+  name: string,
+  isDeletion = false,
+  readOther?: ReadOther,
+): PolicyFile {
+  const file = new PolicyFileReader(text, name, isDeletion, readOther);
   const problem = problemOfEncoding(text);
   if (problem !== "") file.problems.push(`${name}: ${problem}`);
   else {
@@ -66,10 +74,12 @@ class PolicyFileReader implements PolicyFile {
   readonly #lines = new LineCounter();
   readonly #name: string;
   readonly #isDeletion: boolean;
+  readonly #readOther: ReadOther | undefined;
   /** Of the part that is being read. */
   #start = 0;
 
-  constructor(text: string, name: string, isDeletion: boolean) {
+  constructor(text: string, name: string, isDeletion: boolean, readOther: ReadOther | undefined) {
+    this.#readOther = readOther;
     this.#name = name;
     this.#isDeletion = isDeletion;
     this.#lines.addNewLine(0);
@@ -109,7 +119,12 @@ class PolicyFileReader implements PolicyFile {
       const where = fault.path.length === 0 ? "" : `${pathText(fault.path)}: `;
       return `${placeOf(fault.path, fault.isName)}: ${where}${describeProblem(fault)}`;
     };
-    const foreign = classifyForeign(input, (kind) => closest(kind, OWN_KINDS) !== undefined);
+    const { kind, apiVersion } = input as Partial<Record<string, unknown>>;
+    if (this.#readOther !== undefined && kind === undefined && apiVersion === undefined) {
+      this.problems.push(...this.#readOther(withoutNulls(input)).map(describe));
+      return;
+    }
+    const foreign = classifyForeign(input, (word) => closest(word, OWN_KINDS) !== undefined);
     if (foreign !== undefined) {
       if (foreign.action === "skip") this.skipped.push(foreign.kind);
       else this.problems.push(`${placeOf(["kind"])}: ${foreign.message}`);

@@ -30,6 +30,9 @@ export interface AgentPlace {
   readonly folder: string;
   readonly node: number;
   readonly id: NodeId;
+  /** By default, "n" and the number of the node. */
+  readonly name?: string;
+  readonly namespace?: string;
   readonly zone: string;
   readonly gates: Gates;
   /** HOST:PORT of the agents that it joins. */
@@ -61,7 +64,7 @@ export class AgentProcess {
     this.#place = place;
     this.node = place.node;
     this.id = place.id;
-    this.name = `n${place.node}`;
+    this.name = place.name ?? `n${place.node}`;
   }
 
   get pid(): number | undefined {
@@ -164,7 +167,7 @@ export class AgentProcess {
   }
 
   #arguments(): string[] {
-    const { folder, zone, gates, seeds } = this.#place;
+    const { folder, namespace, zone, gates, seeds } = this.#place;
     return [
       ...["agent", "--name", this.name, "--identity", join(folder, `${this.name}.id`)],
       ...["--data-dir", this.#dataDir, "--socket", join(folder, `${this.name}.sock`)],
@@ -172,6 +175,7 @@ export class AgentProcess {
       ...["--link-bind", MODE.bind, "--link-advertise", gates.link.address],
       ...["--http-proxy", MODE.bind, "--admin", MODE.admin, "--dns", MODE.dns],
       ...["--zone", zone, "--drain-timeout", DRAIN, "--log-level", "warn"],
+      ...(namespace === undefined ? [] : ["--namespace", namespace]),
       ...seeds.filter((seed) => seed !== gates.control.address).flatMap((seed) => ["--join", seed]),
     ];
   }

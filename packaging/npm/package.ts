@@ -6,6 +6,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import manifest from "../../package.json" with { type: "json" };
+import { MESH_JSON_SCHEMA } from "../../rehearsal/files/mesh-schema.ts";
 import { stageManual } from "../manual.ts";
 import { configurationSchema } from "../reference/json-schema.ts";
 import { isThisMachine, TARGETS, type Target } from "../runtime.ts";
@@ -29,6 +30,7 @@ export async function stageNpmPackage(folder: string): Promise<void> {
   stageManual(folder);
   writeFileSync(join(folder, "THIRD-PARTY-LICENSES.md"), notices(modules));
   writeJson(join(folder, "agent.schema.json"), configurationSchema());
+  writeJson(join(folder, "mesh.schema.json"), MESH_JSON_SCHEMA);
 }
 
 /**
@@ -46,6 +48,8 @@ export async function stageCommand(
     [COMMAND]: manifest.bin.grapevine,
     "data-thread": manifest.imports["#data-thread"],
     "farm-worker": manifest.imports["#farm-worker"],
+    "rehearsal-stand-in": manifest.imports["#rehearsal-stand-in"],
+    "rehearsal-worker": manifest.imports["#rehearsal-worker"],
     "storage-thread": manifest.imports["#storage-thread"],
     "actor-store-thread": manifest.imports["#actor-store-thread"],
   };
@@ -83,12 +87,15 @@ function publishedManifest() {
       ".": { types: "./index.d.ts", default: "./index.js" },
       "./testing": { types: "./testing.d.ts", default: "./testing.js" },
       "./agent.schema.json": "./agent.schema.json",
+      "./mesh.schema.json": "./mesh.schema.json",
       "./package.json": "./package.json",
     },
     imports: {
       "#command": `./${COMMAND}.js`,
       "#data-thread": "./data-thread.js",
       "#farm-worker": "./farm-worker.js",
+      "#rehearsal-stand-in": "./rehearsal-stand-in.js",
+      "#rehearsal-worker": "./rehearsal-worker.js",
       "#storage-thread": "./storage-thread.js",
       "#actor-store-thread": "./actor-store-thread.js",
       "#sodium": "./sodium.cjs",

@@ -20,9 +20,9 @@ export class Host {
   /** The version of Grapevine on this machine; a rolling upgrade changes it. */
   version = "0.1.0";
 
-  constructor(index: number, zone: number, machine: MachineClock) {
+  constructor(index: number, zone: number, machine: MachineClock, name = `n${index}`) {
     this.index = index;
-    this.name = `n${index}`;
+    this.name = name;
     this.zone = zone;
     const address = `10.${zone}.${index >> 8}.${index & 255}`;
     this.bind = `${address}:7946`;

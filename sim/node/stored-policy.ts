@@ -19,7 +19,17 @@ export function storedPolicy(
     metadata: { name: service, namespace: "default" },
     spec: { targetRefs: [{ name: service }], ...spec },
   };
-  const draft = nextVersion([], keyOfObject(object, "default"), object, now);
+  return storedObject(object, "default", now, signer);
+}
+
+/** `namespace` applies if the object names none. */
+export function storedObject(
+  object: PolicyObject,
+  namespace: string,
+  now: WallMillis,
+  signer: Signer,
+): Uint8Array {
+  const draft = nextVersion([], keyOfObject(object, namespace), object, now);
   if (draft === undefined) throw new Error("a first version replaces nothing");
   // Certificates of policies on disk are not checked.
   const certificate = new Uint8Array();

@@ -32,7 +32,22 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   ],
   sim: ["core", "membership", "policies", "node", "sim"],
   lab: ["core", "membership", "policies", "node", "transport", "agent", "sim", "lab"],
-  cli: ["core", "membership", "policies", "observe", "transport", "agent", "sim", "lab", "cli"],
+  cli: [
+    "core",
+    "membership",
+    "policies",
+    "observe",
+    "transport",
+    "agent",
+    "sim",
+    "lab",
+    "rehearsal",
+    "cli",
+  ],
+  rehearsal: [
+    ...["core", "membership", "policies", "observe", "node", "transport", "agent", "sim", "lab"],
+    ...["rehearsal", "dashboard/page-files.ts"],
+  ],
   testing: [
     "core",
     "membership",
@@ -213,7 +228,7 @@ export const plainLiterals: Rule = (files) =>
 const ENTRY_POINTS = new Set([
   ...["index.ts", "testing/index.ts", "agent/daemon.ts", "vitest.config.ts", "dashboard/build.ts"],
   ...["test/integration/actor-host.ts", "test/integration/calling-service.ts"],
-  ...["test/integration/packaged-command.ts"],
+  ...["test/integration/packaged-command.ts", "test/fidelity/shop.ts"],
   ...["test/programs/install.ts", "test/programs/report.ts"],
   ...["test/transport/loop/ending-threads.ts", "transport/storage/writer-thread.ts"],
   ...["transport/actor-store/sqlite-thread.ts"],

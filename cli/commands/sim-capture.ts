@@ -1,0 +1,73 @@
+/** `grapevine sim capture`: describes the running mesh in a file that the simulator takes. */
+import { randomBytes } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import type { PolicyObject } from "../../core/policy.ts";
+import { plural } from "../../observe/format.ts";
+import type { MeshProfile } from "../../observe/profile/contract.ts";
+import { capture, replay } from "../../rehearsal/capture/capture.ts";
+import { durationMs } from "../../rehearsal/files/amounts.ts";
+import { readMeshText } from "../../rehearsal/files/mesh-file.ts";
+import { Mesh } from "../../rehearsal/mesh.ts";
+import { type Command, usageError } from "../command.ts";
+import { print } from "../output.ts";
+import { outputFile, writing } from "../output-file.ts";
+import { warn } from "../policy-files.ts";
+import { openRunner } from "../rehearsal/input.ts";
+import { printable } from "../text-table.ts";
+
+const LAST = "5m";
+const KEY_BYTES = 16;
+
+export const command: Command = {
+  path: ["sim", "capture"],
+  summary: "describe the running mesh in a file for `sim try`",
+  details:
+    "Each agent sums up the requests that it remembers; paths and header values stay on its host, " +
+    "and those in policies are replaced by pseudonyms. What traffic cannot show, such as a timeout " +
+    "that has never fired, is marked as a guess.",
+  positionals: [],
+  flags: [
+    {
+      name: "output",
+      short: "o",
+      kind: "one",
+      placeholder: "FILE",
+      summary: "where to write it (default: standard output)",
+      complete: "file",
+    },
+    {
+      name: "last",
+      kind: "one",
+      placeholder: "DURATION",
+      summary: "how far to look back at most",
+      fallback: LAST,
+    },
+  ],
+  examples: ["grapevine sim capture -o mesh.yaml", "grapevine sim capture --last 30s"],
+  async run(call) {
+    const { values, terminal } = call;
+    const lastMs = Math.round(durationMs(values.one("last") ?? LAST) ?? 0);
+    if (lastMs < 1_000) throw usageError("--last takes a duration from 1s on, such as 30s or 5m");
+    const name = values.one("output");
+    const path = name === undefined ? undefined : outputFile("mesh file", name, terminal.folder);
+    const agent = call.agent();
+    const profile = (await agent.request(
+      "GET",
+      `/v1/mesh/profile?lastMs=${lastMs}`,
+    )) as MeshProfile;
+    const policies = (await agent.request("GET", "/v1/policies")) as PolicyObject[];
+    const captured = capture(profile, policies, `k${randomBytes(KEY_BYTES).toString("hex")}`);
+    const { text } = captured;
+    if (path !== undefined) writing("mesh file", path, () => writeFileSync(path, text));
+    else if (!call.json) terminal.out(text);
+    const file = readMeshText(text, name ?? "the captured file");
+    await using runner = openRunner(call);
+    const warnings = [...captured.notes, ...(await replay(captured, runner))];
+    for (const warning of warnings) warn(call, printable(warning));
+    const { hosts, services, guesses } = new Mesh(file);
+    const counts = `${plural(hosts.length, "host")}, ${plural(services.size, "service")}`;
+    const summary = `wrote ${name}: ${counts}, guesses: ${guesses.length}\n`;
+    const result = { mesh: file.spec, policies: file.policies, guesses, warnings };
+    return print(call, result, () => (name === undefined ? "" : summary));
+  },
+};

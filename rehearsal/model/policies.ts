@@ -1,0 +1,58 @@
+/** The policies of a rehearsal: what agents store of them, and why one might have no effect. */
+import { wantedPolicies } from "../../agent/policies/changes.ts";
+import type { PolicyDocument, PolicyObject } from "../../core/policy.ts";
+import { isRecord } from "../../core/trust/fields.ts";
+import type { ServiceKey } from "../../core/types.ts";
+import { PolicyIndex } from "../../policies/documents/policy-index.ts";
+import { type MeshFacts, statusOf } from "../../policies/status.ts";
+import type { SimAgent } from "../../sim/node/agent.ts";
+
+/** TLS is not modelled, so these are left out, and HTTPS listeners take plain HTTP. */
+const TLS_KINDS = ["Secret", "ConfigMap", "BackendTLSPolicy"];
+
+export function isModelled({ kind }: PolicyObject): boolean {
+  return !TLS_KINDS.includes(String(kind));
+}
+
+function withoutTls(object: PolicyObject): PolicyObject {
+  const { kind, spec } = object;
+  if (!["Gateway", "ListenerSet"].includes(String(kind)) || !isRecord(spec)) return object;
+  const { tls: _, ...rest } = spec;
+  const listeners = (spec["listeners"] as readonly Record<string, unknown>[]).map((listener) => {
+    const { tls: _unused, ...plain } = listener;
+    return listener["protocol"] === "HTTPS" ? { ...plain, protocol: "HTTP" } : listener;
+  });
+  return { ...object, spec: { ...rest, listeners } };
+}
+
+/** A later object replaces an earlier one of its name, as `policy apply` would. */
+export function inForce(objects: readonly PolicyObject[], namespace: string): PolicyObject[] {
+  const modelled = objects.filter(isModelled).map(withoutTls);
+  return wantedPolicies(modelled, namespace).map(({ object }) => object);
+}
+
+function complaintsIn(status: unknown): string[] {
+  if (typeof status !== "object" || status === null) return [];
+  const { type, status: holds, message } = status as Partial<Record<string, string>>;
+  const isAboutEffect = type === "Accepted" || type === "ResolvedRefs";
+  if (isAboutEffect) return holds === "False" ? [String(message)] : [];
+  return Object.values(status).flatMap(complaintsIn);
+}
+
+/** What `policy get` would hold against each object, such as a target that does not exist. */
+export function policyWarnings({ node }: SimAgent): string[] {
+  const documents: readonly PolicyDocument[] = [...node.policies.enforced()];
+  const index = new PolicyIndex(documents);
+  const service = (key: ServiceKey) => node.view().services.get(key);
+  const facts: MeshFacts = {
+    service,
+    ports: (key) => service(key)?.instances.flatMap(({ ports }) => ports),
+    hostsOf: () => ({ addresses: ["127.0.0.1"], unusable: [] }),
+    excludedFrom: () => [],
+  };
+  return documents.flatMap((document) => {
+    const complaints = new Set(complaintsIn(statusOf(document, documents, index, facts)));
+    const title = `${document.kind} ${document.namespace}/${document.name}`;
+    return [...complaints].map((complaint) => `${title}: ${complaint}`);
+  });
+}
