@@ -4,5 +4,5 @@ scenarios:
     do: [restart a]
     expect: [web errors < 1%, recovery < 5s]
   - name: the catalog is slow
-    do: [slow catalog 10x]
-    expect: [web errors < 2%, web p99 < 1500ms]
+    do: [slow catalog 15x]
+    expect: [web errors < 2%, web p99 < 2s]
