@@ -53,14 +53,24 @@ function checkAgent({ version, ready, reasons }: NodeStatus, own: NodeRow | unde
     : { ok: true, name, found, fix: "" };
 }
 
-function checkIdentity({ name, certificateExpiresAt }: NodeStatus): HostCheck {
-  const days = Math.floor((Date.parse(certificateExpiresAt) - Date.now()) / DAY_MS);
+function checkIdentity({ name, certificateExpiresAt, trust }: NodeStatus): HostCheck {
+  const leftMs = Date.parse(certificateExpiresAt) - Date.now();
+  const days = Math.floor(leftMs / DAY_MS);
+  if (trust !== undefined && leftMs > 0 && (trust.signedBy !== null || trust.problem !== "")) {
+    const problem =
+      trust.issuers.length === 0 && trust.signedBy !== null ? "no issuer is up" : trust.problem;
+    const found = `${name}, valid for ${formatDuration(leftMs)}; ${problem || "issuers renew it"}`;
+    return { ok: problem === "", name: "identity", found, fix: problem && "grapevine status" };
+  }
   const found =
     days < 0
       ? `${name}, expired on ${certificateExpiresAt}`
       : `${name}, valid for ${plural(days, "day")}`;
   const isValid = days >= CERTIFICATE_DAYS_MIN;
-  const fix = isValid ? "" : `grapevine ca issue --renew ${name}.id, then here: grapevine reload`;
+  const renewal = trust?.signedBy
+    ? "start an issuer, and this agent with a valid --invite"
+    : `grapevine ca renew --name ${name} -o ${name}.crt, then here: grapevine identity install ${name}.crt`;
+  const fix = isValid ? "" : renewal;
   return { ok: isValid, name: "identity", found, fix };
 }
 

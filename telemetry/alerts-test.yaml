@@ -20,6 +20,11 @@ tests:
       - { series: 'grapevine_members{state="alive",instance="a"}', values: '6x80' }
       - { series: 'grapevine_members{state="alive",instance="b"}', values: '6x20 5x60' }
       - { series: 'grapevine_certificate_expiry_timestamp_seconds{instance="b"}', values: '605400x80' }
+      - { series: 'grapevine_certificate_lifetime_seconds{instance="b"}', values: '7776000x80' }
+      - { series: 'grapevine_certificate_expiry_timestamp_seconds{instance="a"}', values: '50000x80' }
+      - { series: 'grapevine_certificate_lifetime_seconds{instance="a"}', values: '86400x80' }
+      - { series: 'grapevine_findings{rule="no_issuer",instance="a"}', values: '0x20 1x60' }
+      - { series: 'grapevine_findings{rule="forging_node",instance="a"}', values: '0x20 1x60' }
     alert_rule_test:
       - { eval_time: 4m, alertname: GrapevineInstanceFailing }
       - { eval_time: 4m, alertname: GrapevineInstanceSlow }
@@ -34,6 +39,8 @@ tests:
       - { eval_time: 4m, alertname: GrapevineServiceWithoutInstance }
       - { eval_time: 4m, alertname: GrapevineViewsDiffer }
       - { eval_time: 4m, alertname: GrapevineCertificateExpires }
+      - { eval_time: 4m, alertname: GrapevineRenewalFailing }
+      - { eval_time: 4m, alertname: GrapevineBadSignatures }
       - { eval_time: 4m, alertname: GrapevineServiceFailing }
       - eval_time: 15m
         alertname: GrapevineInstanceFailing
@@ -100,6 +107,16 @@ tests:
         exp_alerts:
           - exp_labels: { severity: inform, instance: b }
             exp_annotations: { summary: 'the certificate of b expires in 6d 23h 55m 0s' }
+      - eval_time: 15m
+        alertname: GrapevineRenewalFailing
+        exp_alerts:
+          - exp_labels: { severity: inform }
+            exp_annotations: { summary: 'certificates are not being renewed: grapevine status says why, and how long they last' }
+      - eval_time: 15m
+        alertname: GrapevineBadSignatures
+        exp_alerts:
+          - exp_labels: { severity: page }
+            exp_annotations: { summary: 'a member sends bad signatures: grapevine status names it' }
       - eval_time: 15m
         alertname: GrapevineServiceFailing
         exp_alerts:

@@ -122,10 +122,24 @@ groups:
         annotations:
           summary: '{{ $value }} instance ids are registered with two agents'
       - alert: GrapevineCertificateExpires
-        expr: grapevine_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+        # The certificates of issuers are short, and are renewed at half of their life.
+        expr: >
+          grapevine_certificate_expiry_timestamp_seconds - time() < 7 * 86400
+          unless grapevine_certificate_expiry_timestamp_seconds - time() > grapevine_certificate_lifetime_seconds / 3
         labels: { severity: inform }
         annotations:
           summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
+      - alert: GrapevineRenewalFailing
+        expr: max(grapevine_findings{rule=~"renewal|no_issuer"}) > 0
+        for: 5m
+        labels: { severity: inform }
+        annotations:
+          summary: 'certificates are not being renewed: grapevine status says why, and how long they last'
+      - alert: GrapevineBadSignatures
+        expr: max(grapevine_findings{rule="forging_node"}) > 0
+        labels: { severity: page }
+        annotations:
+          summary: 'a member sends bad signatures: grapevine status names it'
       - alert: GrapevineEventLoopSlow
         expr: nodejs_eventloop_lag_p99_seconds{job="grapevine"} > 0.1
         for: 5m

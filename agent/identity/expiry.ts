@@ -27,6 +27,7 @@ export class Expiry {
   readonly #logger: Logger;
   #remedy = "";
   #notAfter = 0;
+  #lifetimeMs = 0;
   /** Wall-clock time of the next warning. */
   #warnAt = 0;
   #timer: Timer | undefined;
@@ -40,7 +41,16 @@ export class Expiry {
         "When this agent's certificate expires, in Unix time.",
       )
       .with();
-    registry.beforeScrape(() => gauge.set(this.#notAfter / 1_000));
+    const lifetime = registry
+      .gauge(
+        "grapevine_certificate_lifetime_seconds",
+        "For how long this agent's certificate was issued.",
+      )
+      .with();
+    registry.beforeScrape(() => {
+      gauge.set(this.#notAfter / 1_000);
+      lifetime.set(this.#lifetimeMs / 1_000);
+    });
     this.watch(identity);
   }
 
@@ -64,6 +74,7 @@ export class Expiry {
         ? 'no issuer has renewed it, and "grapevine status" says why'
         : 'renew it with "grapevine ca renew", or with "grapevine ca issue --renew", then run "grapevine reload"';
     this.#notAfter = notAfter;
+    this.#lifetimeMs = notAfter - notBefore;
     this.#warnAt = notAfter - (notAfter - notBefore) * WARNING_SHARE;
     this.#timer?.cancel();
     this.#wait();

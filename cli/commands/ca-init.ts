@@ -41,7 +41,8 @@ export const command: Command = {
       { path, id, trustDomain, encrypted },
       () =>
         `created the authority of ${trustDomain} in ${path}\n` +
-        `next: grapevine ca issue --ca ${dir} --name NAME --services LIST -o NAME.id\n`,
+        `next: grapevine ca issue --ca ${dir} --name NAME --services LIST -o NAME.id\n` +
+        "or, so that the key stays on its host, there: grapevine identity request --name NAME -o NAME.req\n",
     );
   },
 };

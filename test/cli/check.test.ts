@@ -51,7 +51,7 @@ describe("check", () => {
     expect([code, err]).toEqual([1, ""]);
     expect(out).toMatch(/^ok {4}agent +0\.1\.0, ready/m);
     expect(out).toMatch(/^warn {2}identity +fra-1, valid for 2 days/m);
-    expect(out).toContain("fix: grapevine ca issue --renew fra-1.id");
+    expect(out).toContain("fix: grapevine ca renew --name fra-1 -o fra-1.crt");
     expect(out).toMatch(/^ok {4}listeners/m);
     expect(out).toMatch(/^fra-2 +:\d+ [\d.]+ ms +:\d+ [\d.]+ ms/m);
     expect(out).toMatch(/^ams-1 +:1 refused +:1 refused/m);

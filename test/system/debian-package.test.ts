@@ -229,6 +229,39 @@ describe.skipIf(why !== undefined)("the Debian package", () => {
     }
   });
 
+  it("needs nothing but an invite", async () => {
+    const file = (name: string) => join(fleet.directory, name);
+    const must = async (agent: AgentProcess | undefined, line: string) => {
+      const { code, stderr } = await fleet.command(agent, line.split(" "));
+      expect(code, stderr).toBe(0);
+    };
+    const rights = `--ca ${file("ca")} --any-service`;
+    await must(elsewhere, `identity request -o ${file("issuer.req")}`);
+    await must(
+      undefined,
+      `ca sign ${file("issuer.req")} ${rights} --issuer new -o ${file("issuer.crt")}`,
+    );
+    await must(elsewhere, `identity install ${file("issuer.crt")}`);
+    await must(
+      undefined,
+      `ca invite --name new ${rights} --join ${elsewhere.bind} -o ${file("invite")}`,
+    );
+    await host.run("systemctl", "stop", "grapevine.socket", "grapevine");
+    await host.run("rm", "-r", "/etc/grapevine/identity", "/var/lib/grapevine");
+    copyFileSync(file("invite"), host.path("root/invite"));
+    await host.run(
+      "install",
+      "--owner=grapevine",
+      "--mode=600",
+      "/root/invite",
+      "/etc/grapevine/invite",
+    );
+    await host.run("systemctl", "start", "grapevine");
+    await host.run("rm", "/etc/grapevine/invite");
+    await host.run("systemctl", "restart", "grapevine");
+    expect(await host.run("grapevine", "status")).toContain("signed by the issuer elsewhere");
+  });
+
   it("leaves nothing behind when it is purged", async () => {
     await host.run("dpkg", "--purge", "grapevine");
     const own = ["etc", "run", "usr/lib", "var/cache", "var/lib"];

@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { OPERATOR, TrustedHosts, until } from "./trusted-hosts.ts";
 
 /** Half of it must outlast any stall of a busy machine. */
-const ISSUED_TTL = "24s";
+const ISSUED_TTL = "30s";
 const POLICY = `apiVersion: grapevine.dev/v1
 kind: AccessPolicy
 metadata: { name: db, namespace: shop }
@@ -107,6 +107,15 @@ it("no request fails through renewals, a root rotation and a restart of every ag
   );
   await hosts.run("issuer", "identity install ./ca/roots.json");
   const renewals = () => hosts.logOf("issuer").split("certified short-1 by renewal").length - 1;
+  await until("two automatic renewals", renewals, (count) => count >= 2);
+  // On a busy machine, a restart may outlast a short certificate.
+  await hosts.run(OPERATOR, "ca sign issuer.req --services shop/* --issuer short-* -o issuer.crt");
+  await hosts.run("issuer", "identity install issuer.crt");
+  await until(
+    "the next one is long",
+    () => hosts.status("short-1"),
+    (status) => Date.parse(status.certificateExpiresAt) > Date.now() + 3_600_000,
+  );
   await until("three automatic renewals", renewals, (count) => count >= 3);
 
   const results: Record<string, number>[] = [];

@@ -22,7 +22,10 @@ const folder = fileURLToPath(new URL("../../telemetry/", import.meta.url));
 const read = (file: string) => readFileSync(`${folder}${file}`, "utf8");
 const hasNoPromtool = isMissing("promtool");
 /** Written by the watch over the certificate, which takes an identity. */
-const EXPIRY = "grapevine_certificate_expiry_timestamp_seconds";
+const EXPIRY = [
+  "grapevine_certificate_expiry_timestamp_seconds",
+  "grapevine_certificate_lifetime_seconds",
+];
 
 function metricNames(): Set<string> {
   const registry = new MetricsRegistry();
@@ -50,7 +53,7 @@ describe("the shipped telemetry", () => {
     const known = metricNames();
     const used = read(file).match(/\b(?<!:)(?:grapevine|nodejs|process)_\w+(?=[[{()\s"]| -)/g);
     const unknown = (used ?? []).filter((name) => {
-      return !known.has(name.replace(/_(?:bucket|sum|count)$/, "")) && name !== EXPIRY;
+      return !known.has(name.replace(/_(?:bucket|sum|count)$/, "")) && !EXPIRY.includes(name);
     });
     expect(unknown).toEqual([]);
     expect(used?.length).toBeGreaterThan(10);

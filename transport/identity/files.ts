@@ -95,7 +95,7 @@ export function parseIdentityFile(
   if (version !== FILE_VERSION) {
     throw invalid(
       path,
-      `its version is ${String(version)}, but only ${FILE_VERSION} is supported`,
+      `its version is ${JSON.stringify(version)}, but only ${FILE_VERSION} is supported`,
       remedy,
     );
   }

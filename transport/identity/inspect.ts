@@ -11,7 +11,7 @@ import { AUTHORITY_FILE } from "./authority.ts";
 import { readBundle } from "./bundle.ts";
 import { readCertificateFile } from "./certificate-file.ts";
 import { invalid, kindOf, parseIdentityFile, readSecretFile } from "./files.ts";
-import { isInviteText } from "./invite-form.ts";
+import { withoutNoise } from "./invite-form.ts";
 import { loadInvite } from "./invite-text.ts";
 import { isSealed } from "./sealed-key.ts";
 
@@ -53,7 +53,7 @@ export function inspectFile(path: string): Inspection {
     const read = certificates.flatMap((each) => readCertificate(each) ?? readIssuer(each) ?? []);
     return { kind: "certificates", roots, certificates: read };
   }
-  if (kindOf(bytes) === undefined && isInviteText(decodeFileText(bytes))) {
+  if (withoutNoise(decodeFileText(bytes)).startsWith("grapevine-invite-")) {
     return { kind: "invite", invite: loadInvite(file).invite };
   }
   if (kindOf(bytes) === "identity") {

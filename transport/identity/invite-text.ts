@@ -32,7 +32,8 @@ export function loadInvite(given: string): LoadedInvite {
 function parseInvite(text: string, subject: string): LoadedInvite {
   const word = withoutNoise(text);
   const fail = (why: string) => new GrapevineError("identity_invalid", `${subject} ${why}`);
-  if (!isInviteText(word)) throw fail(`is not an invite, which begins with "${PREFIX}"; ${REMEDY}`);
+  if (!isInviteText(word) || word.startsWith("{"))
+    throw fail(`is not an invite, which begins with "${PREFIX}"; ${REMEDY}`);
   const version = /^grapevine-invite-(\d+)\./.exec(word)?.[1];
   if (version !== undefined && version !== "1") {
     throw fail(`has version ${version}, but only 1 is supported; upgrade Grapevine on this host`);
