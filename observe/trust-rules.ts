@@ -79,7 +79,7 @@ function forging(reports: readonly Report[], { at }: Facts): Finding[] {
       since: at,
       title: `${name} sends bad signatures`,
       brief: `${name}: bad signatures`,
-      reason: `${witnesses} got ${plural(count, "bad signature")} from it, and now ${all.length === 1 ? "drops" : "drop"} most of its messages. No healthy agent sends any.`,
+      reason: `${witnesses} got ${plural(count, "bad signature")} from it, and now ${all.length === 1 ? "ignores" : "ignore"} most of its messages. No healthy agent sends any.`,
       remedy: `Examine ${name}; if it is compromised: grapevine ca revoke --name ${name}`,
     };
   });

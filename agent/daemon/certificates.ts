@@ -36,6 +36,7 @@ export function openCertificates(parts: AgentParts, isInformed: () => boolean): 
     forgers,
     random: systemRandom(),
     transport: planes.control,
+    pause: (peer, forMs) => planes.control.pause(peer, forMs),
     exchange: exchangeOf(identity.privateKey.raw),
     meshName: trust.mesh,
     prover: stored && proverOf(stored),
@@ -59,10 +60,7 @@ export function openCertificates(parts: AgentParts, isInformed: () => boolean): 
       logger.warn({ peer }, `did not certify ${name}: ${reason}`),
     onRenewalFailed: (reason) => logger.warn(`cannot renew this agent's certificate: ${reason}`),
     onMuted: (peer, name) => {
-      logger.warn(
-        { peer },
-        `${name} keeps sending bad signatures; its messages are dropped for a while`,
-      );
+      logger.warn({ peer }, `${name} keeps sending bad signatures; it is ignored for a while`);
     },
   });
   node.control.setTrust(noticeOf(credentials));

@@ -36,7 +36,7 @@ export function enforceRevocations(parts: EarlyParts): void {
 export function isRevoked(bytes: Uint8Array | undefined, trust: Trust, wallMs: number): boolean {
   const certificate = readKeptCertificate(bytes);
   if (certificate === undefined) return false;
-  return isRevokedAt(certificate, trust.revocations, wallMs);
+  return isRevokedAt(certificate, trust.revocations, wallMs, trust.identity.roots);
 }
 
 function keep({ state, trust }: EarlyParts): Promise<void> {

@@ -21,6 +21,8 @@ export const command: Command = {
     const passphrase = await knownPassphrase(call.terminal, dir);
     const rotation = (isFinish ? finishRotation : beginRotation)(dir, passphrase);
     const { path, root, former, formerKey } = rotation;
+    const { carryOverRevocations } = await import("../../transport/identity/revoke.ts");
+    const revocations = (isFinish ? undefined : carryOverRevocations(dir, passphrase)) ?? null;
     const lines = isFinish
       ? [
           `signed the list that drops the root ${former}`,
@@ -32,11 +34,12 @@ export const command: Command = {
           `created the root ${root}, which signs from now on`,
           "next:",
           `  grapevine identity install ${path}`,
+          ...(revocations === null ? [] : [`  grapevine revoke ${revocations}`]),
           "  grapevine identity export --all -o fleet.crt",
           "  grapevine ca renew fleet.crt -o renewed.crt",
           "  grapevine identity install renewed.crt",
           "  grapevine ca rotate --finish",
         ];
-    return print(call, rotation, () => `${lines.join("\n")}\n`);
+    return print(call, { ...rotation, revocations }, () => `${lines.join("\n")}\n`);
   },
 };

@@ -115,21 +115,24 @@ export function isNewer(one: Dated, other: Dated): boolean {
 
 export type Dated = Pick<Certificate, "notBefore" | "delegation">;
 
-/** Whether the certificate, its issuer, its name or its origin was revoked at that time. */
+/**
+ * Whether the certificate, its issuer, its name or its origin was revoked at that time. Issuers carry a
+ * grant from an old root to a new one, so the lists of all trusted `roots` apply to what they sign.
+ */
 export function isRevokedAt(
   certificate: Certificate,
   revocations: Pick<Revocations, "has">,
   wall: number,
+  roots: readonly NodeId[] = [],
 ): boolean {
   const { serial, name, delegation } = certificate;
-  const root = rootOf(certificate);
-  if (delegation === undefined) return revocations.has(root, serial, wall);
+  if (delegation === undefined) return revocations.has(certificate.authority, serial, wall);
   const origins = [delegation.origin, delegation.issuer.key, ...delegation.via];
-  return (
+  const isRevokedBy = (root: NodeId) =>
     revocations.has(root, delegation.issuer.serial, wall) ||
     origins.some((origin) => revocations.has(root, originEntry(origin), wall)) ||
-    revocations.has(root, nameEntry(name), wall, delegation.grantedAt)
-  );
+    revocations.has(root, nameEntry(name), wall, delegation.grantedAt);
+  return isRevokedBy(rootOf(certificate)) || roots.some(isRevokedBy);
 }
 
 export type CertificateRefusal =
@@ -298,7 +301,8 @@ export function checkCertificate(
         `with "grapevine ca issue"`,
     );
   }
-  if (expect.revocations && isRevokedAt(certificate, expect.revocations, expect.wall)) {
+  const { revocations, wall, roots } = expect;
+  if (revocations !== undefined && isRevokedAt(certificate, revocations, wall, roots)) {
     return refuse("revoked", `the certificate of "${name}" was revoked`);
   }
   return { ok: true, certificate };

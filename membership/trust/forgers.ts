@@ -8,8 +8,6 @@ import type { Millis, NodeId } from "../../core/types.ts";
 /** Bad signatures that are tolerated from one member. */
 const FORGERIES = { perMs: 1 / 1_000, burst: 20 };
 const MUTE_MS = 10_000;
-/** A muted member's packets still cost their decryption, so its connection is closed after so many. */
-const MUTED_PACKETS_MAX = 100;
 /** How long a member is named after its last bad signature. */
 const NAMED_MS = 5 * 60_000;
 const FORGERS_MAX = 256;
@@ -21,7 +19,6 @@ interface Forger {
   lastAt: Millis;
   /** Undefined if it was never muted. */
   mutedUntil: number | undefined;
-  dropped: number;
 }
 
 export class Forgers {
@@ -33,12 +30,9 @@ export class Forgers {
     this.failures = failures;
   }
 
-  /** What to do with a packet of the peer. */
-  screen(peer: NodeId, now: Millis): "read" | "drop" | "hang up" {
-    const forger = this.#forgers.get(peer);
-    if (forger?.mutedUntil === undefined || now >= forger.mutedUntil) return "read";
-    forger.dropped += 1;
-    return forger.dropped % MUTED_PACKETS_MAX === 0 ? "hang up" : "drop";
+  /** For how much longer the peer's packets are not to be read; 0 if they are. */
+  mutedForMs(peer: NodeId, now: Millis): number {
+    return Math.max(0, (this.#forgers.get(peer)?.mutedUntil ?? now) - now);
   }
 
   /** Returns true if the peer is muted from now on. */
@@ -53,7 +47,6 @@ export class Forgers {
             count: 0,
             lastAt: now,
             mutedUntil: undefined,
-            dropped: 0,
           };
     this.#forgers.delete(peer);
     this.#forgers.set(peer, forger);

@@ -10,6 +10,12 @@ import type { Forgers } from "./forgers.ts";
 /** The first byte of these packets; the control loop numbers its own from 1. */
 const TRUST_PACKET = 16;
 
+/**
+ * Stops reading from a peer for a while. Dropped packets would still cost their decryption, and hanging up
+ * would cost a handshake each time that it dials again.
+ */
+export type Pause = (peer: NodeId, forMs: number) => void;
+
 export interface TrustListener {
   onPeerUp(peer: NodeId): void;
   onPeerDown(peer: NodeId): void;
@@ -33,7 +39,7 @@ export function sendTrustPacket(
 /** Returns the listener for the transport, which passes the rest on to `loop`. */
 export function interceptControl(
   loop: ControlListener,
-  transport: ControlTransport,
+  pause: Pause,
   trust: TrustListener,
   forgers: Forgers,
   clock: Clock,
@@ -41,9 +47,9 @@ export function interceptControl(
   // From handshakes, because a forger need not publish a document.
   const certificates = new Map<NodeId, Uint8Array>();
   const isHeard = (peer: NodeId) => {
-    const verdict = forgers.screen(peer, clock.now());
-    if (verdict === "hang up") transport.hangUp(peer);
-    return verdict === "read";
+    const mutedMs = forgers.mutedForMs(peer, clock.now());
+    if (mutedMs > 0) pause(peer, mutedMs);
+    return mutedMs === 0;
   };
   const blame = (peer: NodeId, failuresBefore: number) => {
     const count = forgers.failures() - failuresBefore;

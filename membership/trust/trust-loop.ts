@@ -18,7 +18,7 @@ import { Issuer, type IssuerOptions } from "./issuer.ts";
 import { type Answer, encodeMessage, LISTED_ISSUERS_MAX, readQuestion } from "./messages.ts";
 import { Renewer } from "./renewer.ts";
 import { readStatements, Spread } from "./spread.ts";
-import { interceptControl, sendTrustPacket } from "./transport.ts";
+import { interceptControl, type Pause, sendTrustPacket } from "./transport.ts";
 
 const TICK_MS = 1_000;
 /** After a refused handshake, its address is asked for news; no other is for this long. */
@@ -34,6 +34,7 @@ export interface TrustLoopOptions
   readonly exchange: Exchange;
   readonly transport: ControlTransport;
   readonly forgers: Forgers;
+  readonly pause: Pause;
   /** Besides those for invites and renewals. */
   readonly attestors?: readonly Attestor[];
   readonly prover: Prover | undefined;
@@ -87,7 +88,7 @@ export class TrustLoop {
 
   /** Returns the listener for the transport, which passes the rest on to the control loop. */
   intercept(loop: ControlListener): ControlListener {
-    const { transport, forgers, clock, onMuted } = this.#options;
+    const { pause, forgers, clock, onMuted } = this.#options;
     const listener = {
       onPeerUp: (peer: NodeId) => this.#spread.onPeerUp(peer),
       onPeerDown: (peer: NodeId) => this.#spread.onPeerDown(peer),
@@ -95,7 +96,7 @@ export class TrustLoop {
       onRejected: (address: string, reason: CloseReason) => this.#catchUp(address, reason),
       onMuted,
     };
-    return interceptControl(loop, transport, listener, forgers, clock);
+    return interceptControl(loop, pause, listener, forgers, clock);
   }
 
   start(): void {

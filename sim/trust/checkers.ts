@@ -63,10 +63,8 @@ export class TrustCheckers {
     const { machine, credentials } = issuer.agent;
     this.onAccepted(issuer, certificate);
     const lists = [...credentials.revocations.all()];
-    const isRevoked = lists.some(
-      ({ authority, entries }) =>
-        authority === rootOf(certificate) &&
-        entries.some(({ serial }) => serial.endsWith(REVOKED_NAME)),
+    const isRevoked = lists.some(({ entries }) =>
+      entries.some(({ serial }) => serial.endsWith(REVOKED_NAME)),
     );
     if (name === REVOKED_NAME && isRevoked)
       this.#fail("S-I4", `${machine.label} signs for ${name} by ${method}`);

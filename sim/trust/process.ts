@@ -227,6 +227,7 @@ export class Member {
       onRefused: nothing,
       onRenewalFailed: nothing,
       onMuted: nothing,
+      pause: nothing,
     });
   }
 

@@ -230,6 +230,14 @@ describe("ca rotate", () => {
     expect([own?.authority, roots.current]).toEqual([root, [root]]);
   });
 
+  it("signs earlier revocations with the new root", async () => {
+    await sign("a");
+    await run("ca revoke --name a");
+    const { root, revocations } = JSON.parse(await run("ca rotate --json"));
+    const list = readRevocations(readRevocationFile(revocations));
+    expect([list?.authority, list?.entries.length]).toEqual([root, 1]);
+  });
+
   it("leaves the identities of operators renewable", async () => {
     await run("ca issue --ca ca --name alice --services none --policies */* -o alice.id");
     const { root } = JSON.parse(await run("ca rotate --json"));

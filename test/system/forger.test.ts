@@ -29,14 +29,10 @@ it("is slowed down and named in the verdict, and requests go on", {
     report: () => {},
   });
   await using _ = { [Symbol.asyncDispose]: () => transport.stop() };
-  let hangUps = 0;
   const dial = () => transport.dial(hosts.addressOf("victim"), victim);
   transport.start({
     onConnected: () => {},
-    onDisconnected: () => {
-      hangUps += 1;
-      setTimeout(dial, 0);
-    },
+    onDisconnected: () => void setTimeout(dial, 0),
     onDialFailed: () => void setTimeout(dial, 100),
     onPacket: () => {},
     onPublished: () => "ignore",
@@ -59,7 +55,7 @@ it("is slowed down and named in the verdict, and requests go on", {
     encodeMemberPacket({ kind: "push", records: [bytes], doubts: [] }),
   ]);
   const stopLoad = hosts.load("victim");
-  for (let sent = 0; sent < FLOOD || hangUps === 0; await sleep(5)) {
+  for (let sent = 0; sent < FLOOD; await sleep(5)) {
     for (let burst = 0; burst < 500 && transport.isConnected(victim); burst += 1, sent += 1)
       transport.send(victim, packet);
   }

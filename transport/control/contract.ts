@@ -70,6 +70,8 @@ export interface RunningControlTransport extends ControlTransport {
   renewCertificate(certificate: Uint8Array): void;
   /** Puts another listener in front of the one that `start` will be given. */
   intercept(wrap: (listener: ControlListener) => ControlListener): void;
+  /** Reads nothing from the present connections of a peer for this time, unless they are paused already. */
+  pause(peer: NodeId, forMs: number): void;
   /** Sets who answers hosts without a certificate; until then, their questions wait. */
   answerWith(answerer: Answerer): void;
   /** Checks the certificates of all connections again, after roots or revocations have changed. */

@@ -186,6 +186,15 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
     for (const channel of this.#peers.all()) channel.sendCertificate(certificate);
   }
 
+  pause(peer: NodeId, forMs: number): void {
+    for (const { connection } of this.#peers.of(peer)) {
+      const socket = this.#handshakes.socketOf(connection);
+      if (socket === undefined || socket.isPaused()) continue;
+      socket.pause();
+      setTimeout(() => socket.resume(), forMs).unref();
+    }
+  }
+
   answerWith(answerer: Answerer): void {
     this.#answerer.resolve(answerer);
   }

@@ -25,6 +25,7 @@ export class Handshakes {
   readonly #proved = new WeakMap<object, ProvedPeer>();
   readonly #ends = new WeakMap<object, SocketEnds>();
   readonly #failures = new WeakMap<object, { peer: NodeId | undefined; reason: CloseReason }>();
+  readonly #sockets = new WeakMap<object, Socket | undefined>();
   readonly #answered = new WeakSet<object>();
   #counted = 0;
   #reported = 0;
@@ -55,9 +56,14 @@ export class Handshakes {
     return proved === undefined || ends === undefined ? undefined : { ...proved, ends };
   }
 
+  socketOf(connection: Connection): Socket | undefined {
+    return this.#sockets.get(connection.timeline);
+  }
+
   watch(connection: MessageStream): void {
     // libp2p does not tell the local address of a connection.
     const socket = Reflect.get(connection, "socket") as Socket | undefined;
+    this.#sockets.set(connection.timeline, socket);
     const { localAddress = "", remoteAddress = "" } = socket ?? {};
     this.#ends.set(connection.timeline, {
       local: plainHost(localAddress),

@@ -17,7 +17,7 @@ import {
   readRevocations,
   signRevocations,
 } from "../../core/trust/revocations.ts";
-import { openAuthority } from "./authority.ts";
+import { type Authority, openAuthority } from "./authority.ts";
 import {
   base64Field,
   base64List,
@@ -60,8 +60,7 @@ export function revokeCertificates(request: RevokeRequest): {
   readonly alsoRevoked: readonly string[];
 } {
   const { dir, passphrase, target } = request;
-  const { trustDomain, signer } = openAuthority(dir, passphrase);
-  const path = join(dir, LIST_FILE);
+  const authority = openAuthority(dir, passphrase);
   const previous = readAuthorityRevocations(dir);
   const now = Date.now();
   const kept = (previous?.entries ?? []).filter(({ notAfter }) => notAfter > now);
@@ -96,8 +95,31 @@ export function revokeCertificates(request: RevokeRequest): {
         "the authority instead",
     );
   }
+  const path = writeLists(dir, passphrase, authority, entries);
+  return { path, revoked, alsoRevoked: further.map(({ what }) => what) };
+}
+
+/** Signs the present entries with a new root as well. Returns the list's path, unless there are none. */
+export function carryOverRevocations(
+  dir: string,
+  passphrase: string | undefined,
+): string | undefined {
+  const entries =
+    readAuthorityRevocations(dir)?.entries.filter(({ notAfter }) => notAfter > Date.now()) ?? [];
+  if (entries.length === 0) return undefined;
+  return writeLists(dir, passphrase, openAuthority(dir, passphrase), entries);
+}
+
+function writeLists(
+  dir: string,
+  passphrase: string | undefined,
+  { trustDomain, signer }: Authority,
+  entries: readonly RevokedCertificate[],
+): string {
+  const path = join(dir, LIST_FILE);
+  const previous = readAuthorityRevocations(dir);
   // Also greater if the file of the last list was lost.
-  const number = Math.max(now, (previous?.number ?? 0) + 1);
+  const number = Math.max(Date.now(), (previous?.number ?? 0) + 1);
   const signBy = (root: Signer) =>
     toBase64(signRevocations({ trustDomain, number, entries }, root));
   // Agents look for a certificate in the list of its own root.
@@ -109,7 +131,7 @@ export function revokeCertificates(request: RevokeRequest): {
     list: signBy(signer),
     ...(former.length > 0 && { former }),
   });
-  return { path, revoked, alsoRevoked: further.map(({ what }) => what) };
+  return path;
 }
 
 /** Issuers renew without the authority, so these entries last as long as any issuer or invite does. */

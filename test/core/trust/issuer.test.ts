@@ -101,6 +101,19 @@ describe("a certificate that an issuer has signed", () => {
     expect(codeOf(issueDelegated(fields, second, thief))).toBe("authority");
   });
 
+  it("stays revoked when its issuer moves to a new root", () => {
+    const next = signerOf(idOf("N"));
+    const roots = [root.id, next.id];
+    const revocations = new Revocations(() => ({ ...trust, roots }));
+    const entries = [{ serial: nameEntry("web-1"), revokedAt: start, notAfter: limits.notAfter }];
+    revocations.take(signRevocations({ trustDomain: "example.org", number: 1, entries }, root));
+    const moved = issueDelegated(fields, signIssuer(limits, next) as Uint8Array, issuer);
+    expect([codeOf(moved, { roots }), codeOf(moved, { roots, revocations })]).toEqual([
+      "ok",
+      "revoked",
+    ]);
+  });
+
   it("has room for 256 services and 256 workloads", () => {
     const services = Array.from({ length: 256 }, (_, at) => `shop/a-service-with-the-number-${at}`);
     const large = issueDelegated({ ...fields, services, workloads: services }, permit, issuer);

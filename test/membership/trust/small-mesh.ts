@@ -149,6 +149,7 @@ export class SmallMesh {
       onRefused: nothing,
       onRenewalFailed: nothing,
       onMuted: nothing,
+      pause: nothing,
       ...options,
     });
     node.loop.start();
