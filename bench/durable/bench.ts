@@ -16,7 +16,7 @@ import { PEER_FOLDER, PEER_PACKAGES } from "./subjects.ts";
 const NOTES = [
   "each request adds 1 to a counter with 200 bytes of state, and is answered after fsync",
   "wrk has as many connections as there are counters; the totals are checked against the responses",
-  "embedded: node:http and createNode in one process",
+  "SQLite, PostgreSQL: the agent's proxy and a connected program; embedded: node:http and createNode",
   "CPU µs/op: all processes of a subject, including agent and database",
 ];
 

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { request } from "undici";
+import { type AgentProcess, Fleet } from "../../test/integration/fleet.ts";
 import { PostgresServer } from "../../test/system/postgres-server.ts";
 import { freePort, Workplace } from "../harness/processes.ts";
 
@@ -54,6 +55,13 @@ async function startEmbedded(place: Workplace, name: string, store: string, pids
   return { name, port, host: "localhost", prefix: "", pids: [pid, ...pids] };
 }
 
+async function startBehind(place: Workplace, agent: AgentProcess, store: string, pids: number[]) {
+  const env = { GRAPEVINE_SOCKET: agent.socket };
+  const { pid } = place.start(process.execPath, [pathOf("counter.ts"), store], env);
+  const port = Number(agent.proxy.split(":")[1]);
+  return { port, host: "actor--counter.mesh", prefix: "", pids: [pid, agent.pid, ...pids] };
+}
+
 async function startWorkerd(place: Workplace): Promise<Subject> {
   const port = await freePort();
   const platform = process.arch === "x64" ? "linux-64" : `linux-${process.arch}`;
@@ -96,7 +104,14 @@ async function startRestate(place: Workplace): Promise<Subject> {
 export async function startSubjects(running: AsyncDisposableStack): Promise<Subject[]> {
   const postgres = running.use(await PostgresServer.create());
   const place = running.use(new Workplace());
+  const fleet = running.use(new Fleet());
+  const [one, two] = [await fleet.agent("one"), await fleet.agent("two")];
   const subjects = [
+    { name: "SQLite", ...(await startBehind(place, one, "agent.db", [])) },
+    {
+      name: "PostgreSQL",
+      ...(await startBehind(place, two, await postgres.database(), [postgres.pid])),
+    },
     await startEmbedded(place, "SQLite, embedded", "embedded.db", []),
     await startEmbedded(place, "PostgreSQL, embedded", await postgres.database(), [postgres.pid]),
     await startWorkerd(place),
