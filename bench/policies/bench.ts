@@ -18,8 +18,9 @@ import { answerAll, DataPath, SERVICES } from "../harness/data-path.ts";
 import { Measurements } from "../harness/report.ts";
 import { inTurn } from "../harness/rounds.ts";
 
-const DEFAULT_ROUNDS = 15;
-const DEFAULT_SECONDS = 0.5;
+/** Short turns, because the speed of a shared machine changes by more than what is measured. */
+const DEFAULT_ROUNDS = 300;
+const DEFAULT_SECONDS = 0.03;
 const TEMPLATES = 100;
 const RULES = 1_000;
 const RULES_PER_POLICY = 20;
