@@ -103,6 +103,7 @@ export class HostProgram implements Program, Environment, StoreClient, ActorCall
 
   /** Routes a copy of the call that the history follows. `deliver` takes the answer to the caller. */
   relay(call: PromiseCall, dueAt: number, deliver: (answer: () => void) => void): PromiseCall {
+    if (call.isPull) return this.#relayPull(call, dueAt, deliver);
     const { history, narrate } = this.#stage;
     const { target, method, oneWay, idempotencyKey } = call;
     const actor = labelOf({ type: actorTypeOf(target.service), key: target.key });
@@ -127,8 +128,23 @@ export class HostProgram implements Program, Environment, StoreClient, ActorCall
     // A tag would differ between the tries of one key, which must have equal arguments.
     const sent = idempotencyKey === undefined ? [...args, tagOf(record.id)] : args;
     const to = new CallTarget(target.service, target.key);
-    const copy = new PromiseCall(to, method, sent, oneWay, dueAt, resolve, reject);
-    copy.idempotencyKey = idempotencyKey;
+    return this.#route(call, new PromiseCall(to, method, sent, oneWay, dueAt, resolve, reject));
+  }
+
+  /** Reading a stream is no turn, so the history has nothing to judge. */
+  #relayPull(call: PromiseCall, dueAt: number, deliver: (answer: () => void) => void): PromiseCall {
+    const to = new CallTarget(call.target.service, call.target.key);
+    const resolve = (items: unknown) => deliver(() => call.succeed(items));
+    const reject = (error: unknown) => deliver(() => call.fail(error as GrapevineError));
+    return this.#route(
+      call,
+      new PromiseCall(to, call.method, call.args(), false, dueAt, resolve, reject),
+    );
+  }
+
+  #route(call: PromiseCall, copy: PromiseCall): PromiseCall {
+    copy.idempotencyKey = call.idempotencyKey;
+    copy.opener = call.opener;
     copy.startedAt = this.now();
     // From now on, canceling the original cannot promise that nothing has run.
     call.hops = [];

@@ -6,6 +6,7 @@ import { encodeResult } from "../core/actors/durable/answers.ts";
 import type { Collection, DurableContext } from "../core/actors/durable/api.ts";
 import { STATE_BYTES_MAX } from "../core/actors/durable/limits.ts";
 import { findMethod, type Method } from "../core/actors/methods.ts";
+import { StreamSource } from "../core/actors/streams.ts";
 import { encodeValue } from "../core/actors/values.ts";
 import { type ActivationRecord, type History, onceOfKey, type TurnRecord } from "./history.ts";
 import { describeCall, describeThrown, type Narrate } from "./story.ts";
@@ -171,6 +172,7 @@ function followedBy<Args extends readonly unknown[]>(
 }
 
 function isEncodable(result: unknown): boolean {
+  if (result instanceof StreamSource) return true;
   try {
     encodeResult(result, "");
     return true;
