@@ -12,10 +12,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
-import { AccessFile, type Output, openOutput } from "../../../agent/telemetry/access-file.ts";
-import { AccessLines } from "../../../agent/telemetry/access-line.ts";
-import type { WallMillis } from "../../../core/types.ts";
-import { decisionRecord } from "./record.ts";
+import { AccessFile, type Output, openOutput } from "../../agent/telemetry/access-file.ts";
+import { AccessLines } from "../../agent/telemetry/access-line.ts";
+import type { WallMillis } from "../../core/types.ts";
+import { decisionRecord } from "../agent/telemetry/record.ts";
 
 function setUp(open: (path: string) => Output) {
   const folder = mkdtempSync(join(tmpdir(), "grapevine-access-"));
