@@ -8,7 +8,7 @@ const TEMPLATES_MAX = 256;
 
 const TEMPLATE = text(
   "a path such as /users/{id} or /static/*, where {NAME} is a whole segment and * ends the path",
-  /^(?=\/)(?:\/(?:\{\w+\}|[\w.~%!$&'()+,;=:@-]+))*(?:\/\*?)?$/,
+  /^(?=\/)(?:\/(?:\{\w+\}|(?!:)[\w.~%!$&'()+,;=:@-]+))*(?:\/\*?)?$/,
   256,
 );
 const REGION = text("a region such as eu-west-1 or eu-*", /^[\w.*-]+$/, 63);
@@ -16,9 +16,10 @@ const REGION = text("a region such as eu-west-1 or eu-*", /^[\w.*-]+$/, 63);
 /** Without them, the request would not arrive as it was framed. */
 const FRAMING = /^(?:host|content-length|transfer-encoding|connection|upgrade|te|expect)$/i;
 
-const keepsFraming: Rule = ({ removeHeaders }, blame) => {
+const isRemovable: Rule = ({ removeHeaders }, blame) => {
   for (const [at, name] of (Array.isArray(removeHeaders) ? removeHeaders : []).entries()) {
     if (FRAMING.test(name)) blame("cannot be removed, because HTTP needs it", "removeHeaders", at);
+    if (name.includes("*")) blame("takes no wildcard; list each header", "removeHeaders", at);
   }
 };
 
@@ -31,7 +32,7 @@ export const DATA_POLICY = object(
     egress: object(
       { removeHeaders: list(HEADER_NAME, { min: 1, max: 64 }) },
       ["removeHeaders"],
-      keepsFraming,
+      isRemovable,
     ),
   },
   [],

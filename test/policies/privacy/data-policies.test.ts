@@ -65,6 +65,8 @@ it.each([
   { paths: ["/users/{id}.json"] },
   { paths: ["/*/orders"] },
   { paths: ["/a?b=1"] },
+  { paths: ["/users/:id"] },
+  { egress: { removeHeaders: ["x-user-*"] } },
   { regions: [] },
   { regions: null },
   { egress: { removeHeaders: ["Host"] } },
