@@ -1,5 +1,6 @@
 /** `grapevine access check`: whether a call would be admitted, and by which rule. */
 
+import { isActorService, parseActorType } from "../../core/actors/definition.ts";
 import type { PolicyObject } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { type Command, usageError } from "../command.ts";
@@ -55,7 +56,6 @@ export const command: Command = {
       throw usageError(`--from: expects NAMESPACE/NAME or node:NAME, not "${from}"`);
     }
     const { namespace, name } = readServiceName(values.one("to") ?? "");
-    const service = `${namespace}/${name}`;
     const files = values.has("file") ? (await readPolicyFiles(call)).objects : [];
     const inForce = (await call.agent().get("/v1/policies")) as readonly PolicyObject[];
     const { judgeSupposed } = await import("../../policies/access/supposed-call.ts");
@@ -63,6 +63,11 @@ export const command: Command = {
     const isActorCall = method !== "" && target === "";
     const services = (await call.agent().get("/v1/services")) as readonly ServiceRow[];
     const find = (key: string) => services.find((each) => `${each.namespace}/${each.name}` === key);
+    const named = `${namespace}/${name}`;
+    const isType = isActorCall && !isActorService(named as ServiceKey);
+    const type = isType ? parseActorType(named) : undefined;
+    // A service of that name keeps its meaning, unless an actor type is offered under it, too.
+    const service = type !== undefined && (find(type) || !find(named)) ? type : named;
     if (!isActorCall && find(service) === undefined) warn(call, `no agent offers ${service}`);
     const registeredAs = (key: string) =>
       (find(key)?.instances ?? []).flatMap((each) => each.registeredAs ?? []);

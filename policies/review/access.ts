@@ -13,12 +13,29 @@ export const RARE_METHODS = [
 const TYPO_LENGTH_MIN = 5;
 
 export function reviewAccess(policy: Field): readonly Finding[] {
+  const kinds = below(policy, "spec.targetRefs.*").map(
+    ({ value }) => (value as { kind?: string }).kind,
+  );
+  if (kinds.length > 0 && kinds.every((kind) => kind === "Actor")) return reviewForActors(policy);
   return [
     ...below(policy, "spec.deny.*.paths.*").flatMap((path) => reviewPath(path, error)),
     ...below(policy, "spec.allow.*.paths.*").flatMap((path) => reviewPath(path, warning)),
     ...below(policy, "spec.deny.*.methods.*").flatMap(reviewMethod),
     ...below(policy, "spec.allow.*.methods.*").flatMap(reviewMethod),
   ];
+}
+
+/** A call is judged by the actor's method alone, also if it has arrived over HTTP. */
+function reviewForActors(policy: Field): readonly Finding[] {
+  return ["allow", "deny"].flatMap((list) => [
+    ...below(policy, `spec.${list}.*.paths`).map(({ path }) => {
+      const effect = list === "deny" ? "denies all of them" : "admits none of them";
+      return warning(path, `calls to actors have no path, so this rule ${effect}; use methods`);
+    }),
+    ...below(policy, `spec.${list}.*.methods.*`)
+      .filter(({ value }) => METHODS.includes(String(value)))
+      .map(({ path }) => warning(path, "is an HTTP method; name the methods of the actor instead")),
+  ]);
 }
 
 function reviewPath({ path, value }: Field, report: typeof error): readonly Finding[] {

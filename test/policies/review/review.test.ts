@@ -29,6 +29,8 @@ const accepting = (namespaces: object) =>
   gateway({ listeners: [{ ...HTTP, allowedRoutes: { namespaces } }] });
 const rule = (given: object) => withSpec("HTTPRoute", { ...ON_SERVICE, rules: [given] });
 const deny = (given: object) => withSpec("AccessPolicy", { deny: [given] });
+const denyForActor = (given: object) =>
+  withSpec("AccessPolicy", { targetRefs: [{ kind: "Actor", name: "cart" }], deny: [given] });
 const drill = (spec: object) => withSpec("Fault", { ...TARGETS, expires: "1m", ...spec });
 const limit = (spec: object) => withSpec("RateLimit", { ...TARGETS, ...spec });
 const admission = (given: object) => withSpec("ServicePolicy", { ...TARGETS, admission: given });
@@ -94,6 +96,8 @@ describe("what has no effect, or not the expected one, gets a warning", () => {
     ["spec.deny.0.methods.1", deny({ methods: ["increment", "pacth"] })],
     ["spec.deny.0.methods.0", deny({ methods: ["ALL"] })],
     ["spec.allow.0.paths.0", withSpec("AccessPolicy", { allow: [{ paths: ["/users/{id}"] }] })],
+    ["spec.deny.0.paths", denyForActor({ paths: ["/empty"] })],
+    ["spec.deny.0.methods.1", denyForActor({ methods: ["empty", "POST"] })],
     ["spec.hostnames", withSpec("HTTPRoute", { ...ON_SERVICE, hostnames: ["a.org"] })],
     [
       "spec.parentRefs.0.sectionName",
