@@ -125,9 +125,9 @@ function late(type: string, hosts: readonly Host[], at: number): Found {
   return {
     rule: "late_messages",
     level: dueMs < VERY_LATE_MS ? "warning" : "critical",
-    title: `Messages for actor ${type} are late`,
+    title: `Messages of actor ${type} are late`,
     brief: `messages ${formatDuration(dueMs)} late`,
-    reason: `The oldest has been due for ${formatDuration(dueMs)}. Its receiver is slow, stuck or cannot start.`,
+    reason: `The oldest has been due for ${formatDuration(dueMs)}. Its receiver is slow or stuck, cannot start, or has no host on the same store.`,
     remedy: "See which wait: grapevine store messages",
     since: at - dueMs,
   };

@@ -89,6 +89,7 @@ export function openFile(path: string): StoreFile {
   // SQLite would create an empty database in place of a missing one.
   const inode = inodeOf(path);
   if (inode === undefined) throw missing(path, "the file does not exist");
+  checkLog(path);
   let database: DatabaseSync | undefined;
   try {
     database = new DatabaseSync(path, { timeout: BUSY_TIMEOUT_MS });
@@ -104,6 +105,16 @@ export function openFile(path: string): StoreFile {
     database?.close();
     throw explain(path, thrown);
   }
+}
+
+/** SQLite creates the log before its index and removes it afterwards, and would not miss it. */
+function checkLog(path: string): void {
+  const isLost = () => fs.existsSync(`${path}-shm`) && !fs.existsSync(`${path}-wal`);
+  // Twice, because another process may close the file between the two looks.
+  if (!isLost() || !isLost()) return;
+  const what = `${path}-wal, which holds the latest commits of ${path}, is gone`;
+  const remedy = `put it back, or remove ${path}-shm to go on without them`;
+  throw new GrapevineError("store_damaged", `${what}; ${remedy}`);
 }
 
 function readId(database: DatabaseSync, path: string): string {

@@ -19,6 +19,19 @@ export function checkName(what: string, name: unknown): string {
   return checkText(what, name, NAME_BYTES_MAX);
 }
 
+/**
+ * Options that earlier releases took with any further fields must go on doing so. Only a field that
+ * differs from one of `names` in its case or punctuation is refused, since it is surely meant.
+ */
+export function checkSpelling(what: string, options: object, names: readonly string[]): void {
+  for (const field of Object.keys(options)) {
+    if (names.includes(field)) continue;
+    const letters = field.replace(/[_-]/g, "").toLowerCase();
+    const meant = names.find((name) => name.toLowerCase() === letters);
+    if (meant !== undefined) throw invalid(`${what} has no option "${field}"; write "${meant}"`);
+  }
+}
+
 export function checkFields(what: string, options: object, known: readonly string[]): void {
   const unknown = Object.keys(options).find((name) => !known.includes(name));
   if (unknown === undefined) return;

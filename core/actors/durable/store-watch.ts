@@ -32,6 +32,8 @@ export class StoreWatch implements ActorStore {
   /** In the order in which they were sent. */
   readonly #unanswered = new Set<{ readonly sentAt: number }>();
   #dueMs = new Map<string, number>();
+  /** The types to which each has sent. Nobody else sees messages to one without a host on this store. */
+  readonly #receivers = new Map<string, Set<string>>();
   #isAsking = false;
 
   constructor(store: ActorStore, clock: Clock) {
@@ -70,11 +72,14 @@ export class StoreWatch implements ActorStore {
     const store = this.#trouble();
     const vitals = types.map((type): Vitals => {
       const { commits, ...counts } = this.#countsOf(type);
-      const dueMs = this.#dueMs.get(type) ?? 0;
+      const elsewhere = [...(this.#receivers.get(type) ?? [])].filter((to) => !types.includes(to));
+      const dueMs = Math.max(...[type, ...elsewhere].map((each) => this.#dueMs.get(each) ?? 0));
       return { ...noVitals(type), ...counts, ...store, commits: [...commits], dueMs };
     });
     this.#counts = new Map();
-    this.#askForAges(types);
+    this.#askForAges([
+      ...new Set([types, ...this.#receivers.values()].flatMap((some) => [...some])),
+    ]);
     return vitals;
   }
 
@@ -104,7 +109,13 @@ export class StoreWatch implements ActorStore {
 
   #onCommitted(commits: readonly Commit[], durationMs: number): void {
     const rounded = Number(durationMs.toPrecision(2));
-    for (const { type } of commits) {
+    for (const { type, sent } of commits) {
+      for (const message of sent) {
+        this.#receivers.set(
+          type,
+          (this.#receivers.get(type) ?? new Set<string>()).add(message.type),
+        );
+      }
       const counts = this.#countsOf(type).commits;
       counts.set(rounded, (counts.get(rounded) ?? 0) + 1);
     }

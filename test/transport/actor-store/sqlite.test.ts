@@ -100,6 +100,14 @@ describe("the store in SQLite", () => {
     expect(() => open(path)).toThrow(failing("store_damaged", "-wal is still there"));
   });
 
+  it("refuses a file that has lost its log, until the log's index is removed, too", () => {
+    const path = saved("state");
+    fs.writeFileSync(`${path}-shm`, "");
+    expect(() => open(path)).toThrow(failing("store_damaged", "-wal, which holds the latest"));
+    fs.rmSync(`${path}-shm`);
+    expect(open(path).tables.perform("load", [ADA])).toMatchObject([{ token: 1 }]);
+  });
+
   it("refuses a file that is empty, cut short, foreign or from a later version", () => {
     const changed = (change: (path: string) => void) => () => {
       const path = saved("state");

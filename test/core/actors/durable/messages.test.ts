@@ -65,6 +65,20 @@ describe("a message", () => {
     expect(lines("b")).toEqual([1]);
   });
 
+  it("is reported as late by its sender if its type has no host on the store", async () => {
+    const world = new World();
+    const Mail = defineActor("mail", () => ({ async post() {} }), { state: () => 0 });
+    const Shop = defineActor("shop", (ctx) => ({ order: async () => ctx.send(Mail, "a").post() }), {
+      state: () => 0,
+    });
+    const shop = world.host(Shop);
+    await world.until(shop.call("shop", "a", "order"));
+    await world.clock.pass(5_000);
+    shop.host.takeVitals();
+    await world.clock.pass(100);
+    expect(shop.host.takeVitals()[0]?.dueMs).toBeGreaterThan(4_000);
+  });
+
   it("steps aside if it fails, keeps its id, and is parked after 30 tries", async () => {
     const { world, host, call, tries, broken, lines } = setUp();
     broken.add("bad");
