@@ -108,6 +108,8 @@ describe.each(RELEASES)("from release $name", (release) => {
   it("an agent for development keeps its id", async () => {
     await using user = new User();
     const agent = await user.start(release, "a");
+    // The first release says that it is ready a moment before it listens to signals.
+    await user.must(release, "members", agent);
     await stop(agent);
     expect((await user.start(CURRENT, "a")).id).toBe(agent.id);
   });
