@@ -3,11 +3,18 @@
  * services. Either side may end its direction first. If the instance's side breaks, the client's
  * connection is reset, because a regular close would look like a complete transfer.
  */
+import { readText } from "../bytes/arena.ts";
 import { GrapevineError } from "../errors.ts";
 import { BODY_TUNNEL, type BodyReader } from "../http/body.ts";
 import type { Request } from "../router/request.ts";
 import type { Conn } from "../sockets.ts";
 import { FLAG_END } from "../stream/frames.ts";
+
+const REQUEST_LINE = /^[A-Z-]+ \S+ HTTP\/1\.[01]\r?\n/;
+
+export function beginsWithRequest(at: number, end: number): boolean {
+  return REQUEST_LINE.test(readText(at, end));
+}
 
 export function cancelClosed(request: Request): void {
   request.cancel(new GrapevineError("canceled", "the client closed the connection"));

@@ -33,7 +33,7 @@ import { FLAG_END, FLAG_UNREAD } from "../stream/frames.ts";
 import { HANDSHAKE_RECORD } from "../tls/client-hello.ts";
 import type { ServiceProtocol } from "../types.ts";
 import { type ClientContext, type ListenedConnection, tunnelHead } from "./client-context.ts";
-import { ClientTunnel, cancelClosed } from "./client-tunnel.ts";
+import { beginsWithRequest, ClientTunnel, cancelClosed } from "./client-tunnel.ts";
 import { type ListenerMode, RELAY_AUTHORITY } from "./destination.ts";
 import { Http2Downstream } from "./http2-downstream.ts";
 import { readDestination, readOutboundRequest, readUser } from "./read-request.ts";
@@ -81,6 +81,8 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
   #user: ProxyUser | undefined;
   /** The user for whom a relay has opened this connection. */
   #relayedUser: ProxyUser | undefined;
+  /** The first bytes of a tunnel out of the mesh are awaited, in case they are a request. */
+  #seeksRequest = false;
   #hasClientEnd = false;
   /** The client has sent an invalid request, so the connection cannot be kept. */
   #isFaulty = false;
@@ -211,6 +213,7 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
     if (this.#phase === "connecting") {
       const id = `grapevine-request-id: ${this.#request?.id}`;
       if (this.#connected === undefined) this.#write(`${ESTABLISHED}${id}\r\n\r\n`);
+      this.#seeksRequest = this.#request?.removesHeaders === true;
       this.#enterTunnel();
     } else if (reply !== undefined && head.status === SWITCHING_PROTOCOLS) {
       reply.switchProtocols();
@@ -256,6 +259,7 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
       case "read on":
         return this.#readRest(at, end);
       case "tunnel":
+        if (this.#leavesTunnel(at, end)) return this.#readHead(at, end);
         return this.#tunnel?.onData(at, end) ?? end;
       case "http2":
         return this.#backsUp() ? at : (this.#http2?.onData(at, end) ?? end);
@@ -423,6 +427,22 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
     this.#mode = { kind: "service", service, instance, port };
     this.#phase = "ready";
     return this.#readHead(at, end);
+  }
+
+  /**
+   * Node's fetch opens a tunnel for plain HTTP, too, where its headers would escape a DataPolicy. The
+   * tunnel was opened regardless, because in other protocols the server speaks first.
+   */
+  #leavesTunnel(at: number, end: number): boolean {
+    if (!this.#seeksRequest) return false;
+    this.#seeksRequest = false;
+    if (!beginsWithRequest(at, end)) return false;
+    const tunnelled = this.#request;
+    this.#request = this.#tunnel = undefined;
+    tunnelled?.cancel(new GrapevineError("canceled", "its requests are forwarded one by one"));
+    this.#relayedUser = this.#user;
+    this.#phase = "ready";
+    return true;
   }
 
   #enterTunnel(): void {

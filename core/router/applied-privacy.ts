@@ -11,6 +11,8 @@ import type { Destination, OutboundRequest } from "./front.ts";
 export class AppliedPrivacy {
   /** Of the services that the request is for; their regions bind it. */
   rules: DataRules | undefined;
+  /** It leaves the mesh, and some headers must not. */
+  removesHeaders = false;
   readonly #privacy: Privacy | undefined;
   /** Also those that only concern its record. */
   #recordRules: DataRules | undefined;
@@ -23,6 +25,7 @@ export class AppliedPrivacy {
 
   open({ destination, dataRules, entry }: OutboundRequest): void {
     this.#isAtGateway = entry !== undefined;
+    this.removesHeaders = false;
     this.rules = this.#recordRules = dataRules;
     this.addDestination(destination);
   }
@@ -44,6 +47,7 @@ export class AppliedPrivacy {
     const isProven = user?.isAuthenticated === true;
     const rules = this.#privacy?.rulesOfCaller(user?.service ?? "", isProven, this.rules);
     this.#recordRules = rules;
+    this.removesHeaders = rules !== undefined && rules.egressEdits.length > 0;
     if (rules !== undefined && head.kind !== "tcp") {
       rewriteRequest(undefined, undefined, rules.egressEdits);
     }

@@ -313,6 +313,10 @@ export class Request implements StreamEnd, CarrierWaiter {
     return this.#front.listener;
   }
 
+  get removesHeaders(): boolean {
+    return this.#attempts.privacy.removesHeaders;
+  }
+
   get isDone(): boolean {
     return this.#isDone;
   }

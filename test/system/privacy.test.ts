@@ -1,8 +1,10 @@
 /** DataPolicy on real agents, with the example of docs/privacy.md. */
+import { execFile } from "node:child_process";
 import { readdirSync, readFileSync, renameSync, statSync } from "node:fs";
 import type { IncomingHttpHeaders, RequestListener } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { promisify } from "node:util";
 import { gunzipSync } from "node:zlib";
 import { expect, it } from "vitest";
 import { parse } from "yaml";
@@ -217,9 +219,15 @@ it("finds no planted value in any output, and without a policy no credential", a
     response.end(`${seen.push(headers)}`),
   );
   await get(b, `http://127.0.0.1:${vendor}/${EMAIL}`, { "X-User-Email": EMAIL, "x-other": "kept" });
-  expect(seen.map((each) => [each["x-user-email"], each["x-other"]])).toEqual([
-    [undefined, "kept"],
-  ]);
+  // Node's fetch sends both requests through one CONNECT tunnel.
+  const headers = JSON.stringify({ "x-user-email": EMAIL, "x-other": "kept" });
+  const fetching = `await (await fetch("http://127.0.0.1:${vendor}/", { headers: ${headers} })).text();`;
+  await promisify(execFile)(process.execPath, ["--input-type=module", "-e", fetching.repeat(2)], {
+    env: { http_proxy: `http://${b.proxy}`, NODE_USE_ENV_PROXY: "1" },
+  });
+  expect(seen.map((each) => [each["x-user-email"], each["x-other"]])).toEqual(
+    Array(3).fill([undefined, "kept"]),
+  );
   {
     await using _host = await connect({ socket: b.socket, actors: [Profile], onProblem() {} });
     await using caller = await connect({ socket: a.socket, onProblem() {} });
