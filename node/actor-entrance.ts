@@ -63,7 +63,7 @@ export function acceptActorRequests(options: ActorEntranceOptions): AcceptStream
 function findType({ service, port }: Wanted, kind: string, view: MeshView) {
   const type = actorTypeOf(service as ServiceKey);
   const found = view.services.get(service as ServiceKey);
-  if (found === undefined) {
+  if (found === undefined || found.instances.length === 0) {
     const why = "no live agent hosts it; `grapevine actors` lists what is hosted";
     return new GrapevineError("not_hosted", `actor type ${type} cannot be called: ${why}`);
   }

@@ -133,7 +133,8 @@ export class Streams {
     if (stream === undefined || !stream.belongsTo(call)) call.fail(streamGone(this.#actor));
     else if (isClosing !== true) stream.pull(call);
     else {
-      stream.close(streamGone(this.#actor));
+      // Nothing has failed, so a pull that is waiting gets the regular end.
+      stream.close(true);
       call.succeed(undefined);
     }
   }
@@ -212,7 +213,7 @@ class Stream {
   }
 
   /** A pull that is waiting gets the items so far, or else `why`. */
-  close(why: GrapevineError | undefined): void {
+  close(why: true | GrapevineError | undefined): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#ending ??= why;

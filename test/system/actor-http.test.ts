@@ -5,10 +5,17 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import http from "node:http";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
-import { type AnyActorDefinition, connect, createNode, defineActor } from "../../index.ts";
+import {
+  type AnyActorDefinition,
+  connect,
+  createNode,
+  defineActor,
+  withOptions,
+} from "../../index.ts";
 import { type AgentProcess, eventually, Fleet, freePort, request } from "../integration/fleet.ts";
 import { Hosts } from "./hosts.ts";
 
@@ -207,6 +214,37 @@ it("answers odd requests clearly, for actors in an embedded node", async () => {
   await expect.poll(() => closed, { timeout: 20_000 }).toContain("left");
   const late = await post(a.proxy, `${base}/stuck/hang`);
   expect([late.status, JSON.parse(late.text)]).toMatchObject([504, { saved: "unknown" }]);
+}, 90_000);
+
+it("counts no failure for a subscriber that leaves, and answers 503 once the only host's agent is dead", async () => {
+  const Room = defineActor(
+    "room",
+    (ctx) => ({ watch: async () => ctx.topic("lines").subscribe(), ping: async () => {} }),
+    { http: ["watch", "ping"] },
+  );
+  await using fleet = new Fleet();
+  const a = await fleet.agent("a");
+  const b = await fleet.agent("b", { join: a.bind });
+  await using _host = await connect({ socket: b.socket, actors: [Room], onProblem() {} });
+  const base = "http://actor--room.mesh/k";
+  await answers(204, a.proxy, `${base}/ping`);
+  await using caller = await connect({ socket: a.socket, onProblem() {} });
+  const stop = new AbortController();
+  const lines = await caller.actor(Room, "k")[withOptions]({ signal: stop.signal }).watch();
+  const waiting = lines[Symbol.asyncIterator]().next();
+  await sleep(300);
+  stop.abort();
+  await expect(waiting).rejects.toMatchObject({ short: "canceled" });
+  await sleep(1_000);
+  const metrics = await (await fetch(`http://${a.admin}/metrics`)).text();
+  expect(metrics).toMatch(/grapevine_actor_calls_total.*outcome="ok"/);
+  expect(metrics).not.toContain('outcome="actor_moved"');
+
+  b.child.kill("SIGKILL");
+  const status = () => fleet.api(a, "GET", "/v1/status");
+  await expect.poll(status, { timeout: 30_000 }).toMatchObject({ members: { dead: 1 } });
+  const { status: code, text } = await post(a.proxy, `${base}/ping`);
+  expect([code, text]).toEqual([503, expect.stringMatching(/no live agent/)]);
 }, 90_000);
 
 it.skipIf(process.getuid?.() !== 0)(
