@@ -239,6 +239,8 @@ class TrustRun implements Site {
       ...(role === "issuer" ? [authority.certifyIssuer(signer.id, label)] : []),
     ]);
     authority.finishRotation();
+    // As `ca rotate` does, the authority signs its revocations with the new root as well.
+    const revocations = authority.revoke();
     const install = (member: Member, certificates: readonly Uint8Array[]) => {
       const { harmless, why } = member.loop.custody.screen(
         authority.history as Uint8Array,
@@ -247,6 +249,9 @@ class TrustRun implements Site {
       if (harmless !== undefined && readHistory(harmless)?.retired.has(former))
         this.#checkers.onDrop(member, former);
       member.loop.take([...(harmless ? [harmless] : []), ...certificates]);
+      // The operator gives them to the mesh only in the later rounds.
+      if (certificates.length === 0)
+        for (const list of revocations) member.node.control.revoke(list);
       member.loop.custody.tidy();
       this.#mark(why === undefined ? "drop accepted" : "drop refused");
       return why === undefined;
