@@ -10,7 +10,13 @@ import {
   plural,
   shortService,
 } from "./format.ts";
-import { type JudgedInstance, type JudgedService, levelOf, medianOf } from "./services.ts";
+import {
+  isServing,
+  type JudgedInstance,
+  type JudgedService,
+  levelOf,
+  medianOf,
+} from "./services.ts";
 import { symptomsOf } from "./symptoms.ts";
 
 const AVOIDED_ERRORS_MAX = 0.01;
@@ -41,7 +47,7 @@ function troubled(
     const isSelected = (instance.registered?.service ?? service.key) !== service.key;
     return isSelected ? undefined : failingCheck(service, instance, facts);
   }
-  if (instance.state !== "passing") return undefined;
+  if (!isServing(instance)) return undefined;
   if (instance.isFailing || (instance.brokenAt > 0 && service.passesOn === null)) {
     return failing(service, instance, facts);
   }
@@ -59,9 +65,7 @@ function failing(service: JudgedService, instance: JudgedInstance, facts: Facts)
   const share = formatShare(signals.errors);
   // Agents avoid it before its failures are counted, or because it does not answer in time.
   const isAvoided = !instance.isFailing && signals.errors < AVOIDED_ERRORS_MAX;
-  const others = service.instances.filter(
-    (other) => other !== instance && other.state === "passing",
-  );
+  const others = service.instances.filter((other) => other !== instance && isServing(other));
   const { errors, rate } = service.signals;
   const whole =
     errors < 0.001
@@ -122,7 +126,7 @@ function slow(service: JudgedService, instance: JudgedInstance, facts: Facts): F
 function failingCheck(service: JudgedService, instance: JudgedInstance, facts: Facts): Finding {
   const { id, agent, address } = instance;
   const { instances } = service;
-  const passing = instances.filter(({ state }) => state === "passing").length;
+  const passing = instances.filter(isServing).length;
   return {
     ...aboutOf(service, "failing_check", instance),
     level: "warning",

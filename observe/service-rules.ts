@@ -7,7 +7,7 @@ import type { Facts, FindingsOf } from "./facts.ts";
 import { formatRate, formatShare, listNames, plural, shortService } from "./format.ts";
 import { OTHER } from "./history.ts";
 import type { ReportedEvent } from "./report.ts";
-import { type JudgedService, levelOf } from "./services.ts";
+import { isServing, type JudgedService, levelOf } from "./services.ts";
 import { commonFailure, symptomsOf } from "./symptoms.ts";
 
 /** Requests in half a minute; fewer may be chance. */
@@ -46,7 +46,7 @@ export const serviceFindings: FindingsOf = (facts) =>
 
 function withoutInstance(service: JudgedService, facts: Facts): Finding | undefined {
   const { key, name, kind, instances, signals, isKnown } = service;
-  if (kind !== "service" || instances.some(({ state }) => state === "passing")) return undefined;
+  if (kind !== "service" || instances.some(isServing)) return undefined;
   const { sum } = service;
   // Its routes serve its callers, or it is they that fail them.
   const isRouted =
@@ -77,6 +77,20 @@ function withoutInstance(service: JudgedService, facts: Facts): Finding | undefi
   // A service that was taken down together with its hosts is reported only if it is still called.
   if (instances.length === 0 && signals.rate === 0) return undefined;
   if (instances.some(({ isStarting }) => isStarting)) return undefined;
+  const shutOut = instances.filter(({ state }) => state === "passing").map(({ id }) => id);
+  if (shutOut.length > 0) {
+    return {
+      ...about,
+      since,
+      id: `no_instance ${key}`,
+      rule: "no_instance",
+      level: "critical",
+      title: `${name} has no healthy instance within its regions`,
+      brief: "no instance within its regions",
+      reason: `A DataPolicy shuts out ${listNames(shutOut)}. Every request to it fails.`,
+      remedy: "Start an instance on a host within the regions; see: grapevine policy get",
+    };
+  }
   const lost = instances.filter(({ state }) => state === "unreachable");
   const why =
     lost.length > 0
@@ -131,7 +145,8 @@ function failing(service: JudgedService, facts: Facts): Finding | undefined {
 }
 
 function diagnose(service: JudgedService, facts: Facts): Pick<Finding, "reason" | "remedy"> {
-  const { key, name, kind, instances } = service;
+  const { key, name, kind } = service;
+  const instances = service.instances.filter(({ isShutOut }) => !isShutOut);
   const callers = callersOf(key, facts, ({ errors }) => errors > 0);
   if (key === OTHER) {
     return {

@@ -18,6 +18,7 @@ const RARE_ERRORS = 0.01;
 
 export interface JudgedInstance extends InstanceRow {
   readonly isStarting: boolean;
+  readonly isShutOut: boolean;
   readonly registered?: KnownInstance["registered"];
   /** How many agents have opened their breaker for it. */
   readonly brokenAt: number;
@@ -159,7 +160,7 @@ function judgeInstances(
   return rows.map((row) => {
     const { instance, signals, latencyMs } = row;
     const isPassing = instance.state === "passing";
-    const peers = rows.filter((other) => other !== row && other.instance.state === "passing");
+    const peers = rows.filter((other) => other !== row && isServing(other.instance));
     const isFailing = isPassing && !isExcused && failsMore(signals, peers);
     const waitsMs = tally.ownCallsMs(service, instance.agent) ?? 0;
     const isSlow =
@@ -182,6 +183,13 @@ function judgeInstances(
       level: levelOfInstance(instance, isFailing && levelOf(signals) === "critical", isTroubled),
     };
   });
+}
+
+export function isServing({
+  state,
+  isShutOut,
+}: Pick<KnownInstance, "state" | "isShutOut">): boolean {
+  return state === "passing" && !isShutOut;
 }
 
 /** A policy may confine callers to their region. */

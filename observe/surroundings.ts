@@ -41,6 +41,8 @@ export interface KnownInstance {
   readonly state: InstanceState;
   readonly conflict: boolean;
   readonly isStarting: boolean;
+  /** A DataPolicy keeps requests within regions that its host is not in. */
+  readonly isShutOut: boolean;
   /** Its service and id for commands, if a selector has added it to another service. */
   readonly registered?: { readonly service: string; readonly id: string } | undefined;
 }
@@ -67,6 +69,8 @@ export interface Moment {
   readonly events: readonly ReportedEvent[];
   /** By default, no member is. */
   readonly isRevoked?: (member: NodeId) => boolean;
+  /** By default, no instance is. */
+  readonly isShutOut?: ((instance: InstanceView) => boolean) | undefined;
 }
 
 export function surroundingsAt(
@@ -130,7 +134,7 @@ function instanceAt(
   instance: InstanceView,
   absence: GoneInstance | undefined,
   nodeState: MemberState | undefined,
-  { at, nowMs, offsetMs, events }: Moment,
+  { at, nowMs, offsetMs, events, isShutOut }: Moment,
 ): KnownInstance | undefined {
   const startedAt = instance.since + offsetMs;
   if (at !== undefined && startedAt > at) return undefined;
@@ -151,6 +155,7 @@ function instanceAt(
     conflict: instance.conflict,
     registered: instance.registered,
     isStarting: (at ?? nowMs) - startedAt < STARTING_MS,
+    isShutOut: isShutOut?.(instance) === true,
   };
 }
 

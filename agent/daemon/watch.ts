@@ -83,6 +83,8 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
     violations: watchRequirements(parts, node),
     eventsAfter: (seq) => reportedAfter(events, seq),
     validityOf: certificateOf,
+    isShutOut: (instance) =>
+      !node.privacy.mayServe(instance, node.privacy.rulesOf(instance.service)),
     isRevoked: parts.isRevoked,
     drills: () => node.faults.active,
     policyChanges: () => journal.recent.list(clock.wall()),

@@ -7,7 +7,7 @@ import { GrapevineError } from "../../core/errors.ts";
 import type { CallDone } from "../../core/link/calls.ts";
 import type { Timer } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
-import type { MemberView, MeshView } from "../../core/view.ts";
+import type { InstanceView, MemberView, MeshView } from "../../core/view.ts";
 import { Answers } from "../../observe/answers.ts";
 import type { Asked, Finding, ServiceDetail, Verdict } from "../../observe/contract.ts";
 import type { AppliedChange, Drill, Validity } from "../../observe/facts.ts";
@@ -56,6 +56,7 @@ export interface WatchSources extends Asker {
   readonly eventsAfter: (seq: number) => readonly ReportedEvent[];
   readonly validityOf: (member: NodeId) => Validity | undefined;
   readonly isRevoked: (member: NodeId) => boolean;
+  readonly isShutOut?: (instance: InstanceView) => boolean;
   readonly drills: () => readonly Drill[];
   readonly policyChanges: () => readonly AppliedChange[];
   /** Findings for violated requirements, given the egress setting of each agent that has answered. */
@@ -163,11 +164,13 @@ export class MeshWatch {
   }
 
   #answer(merged: Merged, at: number | undefined): Answers {
-    const { clock, roster, validityOf, policiesOf, eventsAfter, drills, isRevoked } = this.#sources;
+    const { clock, roster, validityOf, policiesOf, eventsAfter, drills } = this.#sources;
+    const { isRevoked, isShutOut } = this.#sources;
     const nowMs = clock.wall();
     merged.advance(nowMs);
     const present = this.#retainCurrent(merged);
-    const moment = { at, nowMs, offsetMs: nowMs - clock.now(), events: eventsAfter(0), isRevoked };
+    const offsetMs = nowMs - clock.now();
+    const moment = { at, nowMs, offsetMs, events: eventsAfter(0), isRevoked, isShutOut };
     const certificates = new Map<string, Validity>();
     for (const member of present.members.values()) {
       const validity = validityOf(member.id);

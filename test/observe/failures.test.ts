@@ -73,6 +73,15 @@ describe("the verdict", () => {
     );
   });
 
+  it("does not count on instances that a DataPolicy shuts out", () => {
+    const mesh = meshOf(["shop", NODES]);
+    mesh.shutOut.add("shop-b");
+    mesh.run(30, 20, ({ agent }) => (agent === "a" ? { status: 500 } : {}));
+    expect(mesh.answers().verdict.findings[0]?.remedy).toContain("Keep it in service");
+    mesh.shutOut.add("shop-a");
+    expect(mesh.answers().verdict.findings[0]?.reason).toContain("DataPolicy shuts out shop-a");
+  });
+
   it("shows the errors of a canary at the service that callers addressed", () => {
     const mesh = meshOf(["shop", NODES], ["shop-v2", ["a"]]);
     const rule = "HTTPRoute default/shop, rule 1";

@@ -54,6 +54,8 @@ interface SimulatedNode {
 
 export class SimulatedMesh {
   nowMs = START_MS;
+  /** The ids of the instances that a DataPolicy shuts out. */
+  readonly shutOut = new Set<string>();
   readonly certificates = new Map<string, Validity>();
   readonly drills: Drill[] = [];
   readonly policyChanges: AppliedChange[] = [];
@@ -170,7 +172,8 @@ export class SimulatedMesh {
     // The bucket before the last is the newest that counts as complete.
     merged.advance(this.nowMs + BUCKET_MS);
     const own = this.#nodes.values().next().value?.events ?? [];
-    const moment = { at, nowMs: this.nowMs, offsetMs: START_MS, events: own };
+    const isShutOut = ({ id }: { id: string }) => this.shutOut.has(id);
+    const moment = { at, nowMs: this.nowMs, offsetMs: START_MS, events: own, isShutOut };
     return new Answers({
       merged,
       at,
