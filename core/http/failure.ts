@@ -54,7 +54,10 @@ export function encodeFailure(
 
 /** Reduces a message, which may contain remote input, to one line of visible ASCII. */
 function toAscii(message: string): string {
-  const line = message.replace(/[^\x20-\x7e]+/g, " ").trim();
+  const line = message
+    .replaceAll("…", "...")
+    .replace(/[^\x20-\x7e]+/g, " ")
+    .trim();
   return line.length > EXPLANATION_LENGTH_MAX
     ? `${line.slice(0, EXPLANATION_LENGTH_MAX)}...`
     : line;

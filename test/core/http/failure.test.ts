@@ -18,6 +18,11 @@ describe("an error response", () => {
     expect(body).toBe('nobody X-Evil: 1 is "there"\n');
   });
 
+  it("keeps the ellipsis of a hidden path", () => {
+    const denied = new GrapevineError("access_denied", "GET /… is refused");
+    expect(encodeFailure(denied, undefined, undefined, false)).toContain("GET /... is refused");
+  });
+
   it("has no body for HEAD, and announces keep-alive to HTTP/1.0 clients", () => {
     const asked = { isHead: true, isOld: true };
     expect(encodeFailure(error, asked, undefined, true)).toMatch(/Connection: keep-alive\r\n\r\n$/);
