@@ -4,6 +4,7 @@ import { extname } from "node:path";
 import type { Report } from "../../agent/audit/report.ts";
 import { type Call, type Command, usageError } from "../command.ts";
 import { outputFile, writing } from "../output-file.ts";
+import { warn } from "../policy-files.ts";
 import { formatCsv } from "../report/csv.ts";
 import { formatHtml } from "../report/html.ts";
 import { describePeriod, SECTION_NAMES, sectionsOf } from "../report/sections.ts";
@@ -71,6 +72,10 @@ export const command: Command = {
     const report = (await call.agent().request("GET", `/v1/report?${query}`, {
       timeoutMs: TIMEOUT_MS,
     })) as Report;
+    const { namespace, regions, signers } = report;
+    if (namespace !== "" && regions.length + signers.length === 0) {
+      warn(call, `the namespace ${namespace} has no service and no policy`);
+    }
     const text = render(report, format, wanted);
     if (path === undefined) terminal.out(text);
     else writing("report", path, () => writeFileSync(path, text, { mode: 0o600 }));

@@ -147,6 +147,8 @@ it("reports who may call what and who did, in every format", async () => {
   for (const command of commandsUnder("audit.md", "Reports")) await mesh.output(db, command);
   expect(readFileSync(mesh.file("report.html"), "utf8")).toContain("paths /&#60;b&#62;;=1");
   expect(readFileSync(mesh.file("unused.csv"), "utf8")).toContain(`lab/*,"paths /<b>;'=1"`);
+  const misspelled = await mesh.run(db, "report --namespace shpo --json");
+  expect(misspelled.stderr).toContain("shpo has no service");
   const page = "/v1/mesh/policy?kind=AccessPolicy&namespace=shop&name=orders";
   const { rules } = (await mesh.api(db, "GET", page)) as PolicyDetail;
   expect(rules.map(({ rule, today }) => `${rule}: ${today}`)).toEqual([
