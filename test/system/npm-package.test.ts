@@ -25,7 +25,7 @@ import { brokenLinks } from "../packaging/links.ts";
 
 const CHECKOUT = fileURLToPath(new URL("../..", import.meta.url));
 const TARBALL = join(CHECKOUT, `build/grapevine-${manifest.version}.tgz`);
-/** More than half of it are native binaries, for epoll and encryption; a tenth is the manual. */
+/** Nearly half of it are native binaries, for epoll and encryption; a tenth is the manual. */
 const TARBALL_BYTES_MAX = 3_700_000;
 const PRIVATE_BYTES_MAX = 45 * 1_024 * 1_024;
 
