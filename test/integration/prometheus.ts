@@ -35,6 +35,7 @@ export class Prometheus {
   static async start(folder: string, targets: readonly string[] | "otlp"): Promise<Prometheus> {
     const rules = readFileSync(ALERTS, "utf8")
       .replaceAll(/for: \d+m/g, "for: 1s")
+      .replaceAll("_due_seconds) > 60", "_due_seconds) > 3")
       .replaceAll("[5m]", "[10s]")
       .replaceAll("[2m]", "[4s]");
     writeFileSync(join(folder, "alerts.yaml"), rules);

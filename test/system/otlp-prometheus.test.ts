@@ -1,10 +1,14 @@
 /** Agents that send their metrics by OTLP to a real Prometheus, which evaluates the shipped alerts. */
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, it } from "vitest";
+import { connect, defineActor, withOptions } from "../../index.ts";
 import { type AgentProcess, eventually, Fleet, freePort, get } from "../integration/fleet.ts";
 import { Prometheus, shippedAlerts } from "../integration/prometheus.ts";
 import { isMissing } from "../programs/programs.ts";
+import { forgerOf } from "./forger.ts";
+import { OPERATOR, TrustedHosts } from "./trusted-hosts.ts";
 
 const WITHIN_MS = 40_000;
 const PASSPHRASE = { GRAPEVINE_CA_PASSPHRASE: "only for this test" };
@@ -16,9 +20,26 @@ interface Behaviour {
   readonly isFlaky?: boolean;
 }
 
+const ignore = () => {};
+
+function actorNamed(type: string, stuckMs = 600_000) {
+  return defineActor(
+    type,
+    (ctx) => ({
+      async add() {
+        ctx.state += 1;
+      },
+      hang: () => new Promise(ignore),
+      hangLater: async () => ctx.remind("hang", { afterMs: 0 }),
+    }),
+    { state: () => 0, stuckMs },
+  );
+}
+
 /** A healthy mesh of the agents a and b, and the means to cause trouble in it. */
 class Scene implements AsyncDisposable {
   readonly fleet = new Fleet();
+  readonly stack = new AsyncDisposableStack();
   readonly #loops: Promise<void>[] = [];
   #isOver = false;
   env: Record<string, string> = {};
@@ -72,6 +93,23 @@ class Scene implements AsyncDisposable {
     return this.fleet.agent(name, { env: this.env, args });
   }
 
+  /** Hosts the type at agent a, with a store of its own. */
+  async host(name: string, stuckMs?: number) {
+    const [type, store] = [actorNamed(name, stuckMs), join(this.fleet.directory, `${name}.db`)];
+    const options = { socket: this.a.socket, actors: [type], store, onProblem: ignore };
+    const mesh = await connect(options);
+    // Closing would wait for the turns that hang, until the agent has gone.
+    this.stack.defer(() => void mesh.close().catch(ignore));
+    return { store, actor: mesh.actor(type, "k") };
+  }
+
+  /** Another mesh, with a real authority. */
+  async trusted(): Promise<TrustedHosts> {
+    const hosts = this.stack.use(new TrustedHosts());
+    await hosts.run(OPERATOR, "ca init ./ca --trust-domain example.org");
+    return hosts;
+  }
+
   repeat(step: () => Promise<void>): void {
     const loop = async () => {
       while (!this.#isOver) await step();
@@ -82,6 +120,7 @@ class Scene implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isOver = true;
     await Promise.allSettled(this.#loops);
+    await this.stack.disposeAsync();
     await this.fleet[Symbol.asyncDispose]();
   }
 }
@@ -109,6 +148,68 @@ const CASES: Readonly<Record<string, Case>> = {
   GrapevineViewsDiffer: { cause: (scene) => scene.alone("apart") },
   GrapevineInstanceFailing: { cause: (scene) => scene.serve("uneven", {}, {}, { status: 500 }) },
   GrapevineInstanceSlow: { cause: (scene) => scene.serve("slow", {}, { delayMs: 400 }) },
+  GrapevineActorCallsFailing: {
+    async cause(scene) {
+      const { actor } = await scene.host("slow");
+      scene.repeat(
+        async () =>
+          void (await actor[withOptions]({ timeoutMs: 300 })
+            .hang()
+            .catch(() => delay(100))),
+      );
+    },
+    labels: { service: "default/actor--slow" },
+  },
+  GrapevineActorStoreDown: {
+    async cause(scene) {
+      const { actor, store } = await scene.host("lost");
+      await actor.add();
+      rmSync(store);
+      scene.repeat(() =>
+        actor[withOptions]({ timeoutMs: 500 })
+          .add()
+          .catch(() => delay(200)),
+      );
+    },
+    labels: { service: "default/actor--lost" },
+  },
+  GrapevineActorStuck: {
+    async cause(scene) {
+      const { actor } = await scene.host("stuck", 100);
+      scene.repeat(
+        async () =>
+          void (await actor[withOptions]({ timeoutMs: 500 })
+            .hang()
+            .catch(() => delay(100))),
+      );
+    },
+    labels: { service: "default/actor--stuck" },
+  },
+  GrapevineActorMessagesLate: {
+    cause: async (scene) => (await scene.host("late")).actor.hangLater(),
+    labels: { service: "default/actor--late" },
+  },
+  GrapevineRenewalFailing: {
+    async cause(scene) {
+      const hosts = await scene.trusted();
+      await hosts.certify("issuer", "--services none --issuer web-*");
+      const seed = hosts.addressOf("issuer");
+      await hosts.run(
+        OPERATOR,
+        `ca invite --name web-1 --services none --join ${seed} -o web.invite`,
+      );
+      await hosts.start("web-1", "--invite web.invite", scene.env);
+      await hosts.stop("issuer");
+    },
+  },
+  GrapevineBadSignatures: {
+    async cause(scene) {
+      const hosts = await scene.trusted();
+      await hosts.run(OPERATOR, "ca issue --ca ./ca --name victim --services none -o victim.id");
+      await hosts.start("victim", "--identity victim.id", scene.env);
+      await scene.stack.use(await forgerOf(hosts, "victim")).flood(2_000);
+    },
+  },
   GrapevineNodeDead: killB,
   GrapevineAgentDown: { ...killB, labels: { instance: "b" } },
   GrapevineBreakerOpen: {
@@ -148,7 +249,7 @@ const CASES: Readonly<Record<string, Case>> = {
       const run = (...args: string[]) =>
         scene.fleet.command(undefined, ["ca", ...args], PASSPHRASE);
       await run("init", ca, "--trust-domain", "example.org");
-      await run("issue", "--ca", ca, "--name", "old", "--any-service", "--ttl", "6d", "-o", file);
+      await run("issue", "--ca", ca, "--name", "old", "--any-service", "--ttl", "20s", "-o", file);
       await scene.alone("old", "--identity", file);
     },
     labels: { instance: "old" },
