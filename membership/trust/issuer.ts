@@ -118,6 +118,10 @@ export class Issuer {
     if (!verdict.ok) {
       return { code: verdict.code === "revoked" ? "invalid" : "busy", reason: verdict.reason };
     }
+    // Hosts wait for a name that is taken, which would be in vain for one that is also revoked.
+    if (renews === undefined && this.#isTaken(name, request.peer, wall)) {
+      return { code: "taken", reason: `a live member is named ${name}` };
+    }
     const problem = renews ? undefined : this.#remember(request.peer, name, attested, wall);
     if (problem !== undefined) return { code: "busy", reason: problem };
     onSigned(verdict.certificate, request.method);
@@ -148,14 +152,14 @@ export class Issuer {
       ? [request.name]
       : [request.name, fill(pattern, request.peer)];
     const permitted = wished.filter((name) => isLabel(name) && matchesWildcard(pattern, name));
-    if (permitted.length === 0) {
+    const [first] = permitted;
+    if (first === undefined) {
       return {
         code: "invalid",
         reason: `the name must match ${pattern}, and ${request.name} does not`,
       };
     }
-    const free = permitted.find((name) => !this.#isTaken(name, request.peer, wall));
-    return free ?? { code: "taken", reason: `a live member is named ${permitted[0]}` };
+    return permitted.find((name) => !this.#isTaken(name, request.peer, wall)) ?? first;
   }
 
   #isTaken(name: string, peer: NodeId, wall: WallMillis): boolean {

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { beforeEach, describe, expect, it } from "vitest";
 import { encode } from "../../../core/codec.ts";
 import { type Certificate, issueCertificate } from "../../../core/trust/certificate.ts";
-import { originEntry } from "../../../core/trust/revocations.ts";
+import { nameEntry, originEntry } from "../../../core/trust/revocations.ts";
 import type { Millis } from "../../../core/types.ts";
 import type { Attestor, Prover } from "../../../membership/trust/attestor.ts";
 import { readAnswer } from "../../../membership/trust/messages.ts";
@@ -60,6 +60,14 @@ describe("an issuer", () => {
     expect(mesh.enrol("other", mesh.invite(), "web-1")).toMatch(/^taken/);
     mesh.kill("web-1");
     expect(mesh.enrol("other", mesh.invite(), "web-1")).toBe("enrolled");
+  });
+
+  it("lets nobody wait for a name that is kept for a revoked host", () => {
+    mesh.certified("issuer", {});
+    const invite = mesh.invite();
+    expect(mesh.enrol("web-1", mesh.invite())).toBe("enrolled");
+    mesh.revoke(nameEntry("web-1"));
+    expect(mesh.enrol("other", invite, "web-1")).toMatch(/^invalid.*revoked/);
   });
 
   it("takes name and rights from another attestor, anew at each renewal", () => {
