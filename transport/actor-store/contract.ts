@@ -29,7 +29,7 @@ export interface Driver {
   /** Tells the store from its copies. */
   readonly place: string;
   run<Name extends Operation>(name: Name, input: Input<Name>): Promise<Output<Name>>;
-  /** Ways in which the store's setup could lose acknowledged writes. */
+  /** Ways in which the store's setup could lose acknowledged writes. Rejects if it finds damage. */
   risks(): Promise<readonly string[]>;
   /** From now on, `page` shows the store as it is at this moment, and nothing may be written. */
   freeze(): Promise<void>;

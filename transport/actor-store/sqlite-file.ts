@@ -7,6 +7,7 @@ import { DatabaseSync } from "node:sqlite";
 import { STORE_FORMAT } from "../../core/actors/store/contract.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { damaged, missing, type NewStore, tooNew } from "./contract.ts";
+import { Witness } from "./sqlite-witness.ts";
 
 /** Format 1. Each payload ends with its CRC-32, because SQLite does not notice changed bytes. */
 const SCHEMA = `
@@ -49,6 +50,8 @@ export interface StoreFile {
   readonly place: string;
   /** Throws if the file has been removed or replaced: SQLite would go on writing to the old one. */
   checkPresent(): void;
+  readonly witness: Witness;
+  close(): void;
 }
 
 /** Returns false if the file exists. Nobody ever sees a file that is half made. */
@@ -95,12 +98,18 @@ export function openFile(path: string): StoreFile {
     database = new DatabaseSync(path, { timeout: BUSY_TIMEOUT_MS });
     const id = readId(database, path);
     database.exec(`PRAGMA journal_mode = WAL; ${DURABLE}`);
+    const witness = new Witness(fs.realpathSync(path), database, id);
+    witness.check();
     const place = createHash("sha256").update(`${machine()} ${inode}`).digest("hex");
     const checkPresent = () => {
       if (inodeOf(path) === inode) return;
       throw missing(path, "the file was removed or replaced while this process had it open");
     };
-    return { database, id, place, checkPresent };
+    const close = () => {
+      database?.close();
+      witness.close();
+    };
+    return { database, id, place, checkPresent, witness, close };
   } catch (thrown) {
     database?.close();
     throw explain(path, thrown);
@@ -113,7 +122,7 @@ function checkLog(path: string): void {
   // Twice, because another process may close the file between the two looks.
   if (!isLost() || !isLost()) return;
   const what = `${path}-wal, which holds the latest commits of ${path}, is gone`;
-  const remedy = `put it back, or remove ${path}-shm to go on without them`;
+  const remedy = `put it back, or remove ${path}-shm and ${path}-commits to go on without them`;
   throw new GrapevineError("store_damaged", `${what}; ${remedy}`);
 }
 

@@ -7,7 +7,7 @@ import { SqliteTables } from "./sqlite-tables.ts";
 
 export type Request =
   | readonly ["open", NewStore | undefined]
-  | readonly ["freeze" | "close", null]
+  | readonly ["freeze" | "verify" | "close", null]
   | readonly [Operation, unknown];
 
 export type Answer =
@@ -33,7 +33,8 @@ export class SqliteSession {
   }
 
   #perform([name, input]: Request): unknown {
-    if (name === "close") return this.#file?.database.close();
+    if (name === "close") return this.#file?.close();
+    if (name === "verify") return this.#tables?.verify();
     if (name === "freeze") return this.#tables?.freeze();
     if (name !== "open") return this.#tables?.perform(name, input as never);
     if (input !== undefined) createFile(this.#path, input);

@@ -37,8 +37,11 @@ import {
 } from "./columns.ts";
 import { damaged } from "./contract.ts";
 import { explain, type StoreFile } from "./sqlite-file.ts";
+import { DAMAGE_NEAR, type KeyedTable } from "./sqlite-index-check.ts";
 
 const CHECKSUM_BYTES = 4;
+/** Reading a larger file whole would delay the start of a host by seconds. */
+const VERIFIED_BYTES_MAX = 64 * 1024 * 1024;
 const OF_ACTOR = "type = ? AND key = ?";
 /** These take the lock before they read, so that they never have to start again. */
 const WRITING: ReadonlySet<Operation> = new Set([
@@ -69,13 +72,16 @@ export class SqliteTables implements StoreOperations {
 
   /** Runs an operation as one transaction. Throws a GrapevineError. */
   perform<Name extends Operation>(name: Name, input: Input<Name>): Output<Name> {
-    const { database, checkPresent } = this.#file;
+    const { database, checkPresent, witness } = this.#file;
     try {
       checkPresent();
       if (!this.#isFrozen) this.#run(WRITING.has(name) ? "BEGIN IMMEDIATE" : "BEGIN");
       if (!IN_ANY_STATUS.has(name)) this.#checkActive();
       const output = (this as StoreOperations)[name](input as never) as Output<Name>;
-      if (!this.#isFrozen) this.#run("COMMIT");
+      if (this.#isFrozen) return output;
+      const count = WRITING.has(name) ? witness.count() : undefined;
+      this.#run("COMMIT");
+      if (count !== undefined) witness.committed(count);
       return output;
     } catch (thrown) {
       if (database.isTransaction && !this.#isFrozen) database.exec("ROLLBACK");
@@ -86,12 +92,18 @@ export class SqliteTables implements StoreOperations {
   freeze(): void {
     this.#run("BEGIN");
     this.#isFrozen = true;
-    const [verdict] = Object.values(this.#get("PRAGMA integrity_check(1)") ?? {});
-    if (verdict !== "ok") throw damaged(this.#path, String(verdict));
+    this.#checkIntegrity();
+  }
+
+  /** Checks the structure of the whole file, unless it is large. */
+  verify(): void {
+    const sql = "SELECT page_count * page_size AS bytes FROM pragma_page_count, pragma_page_size";
+    if (Number(this.#get(sql)?.["bytes"]) <= VERIFIED_BYTES_MAX) this.#checkIntegrity();
   }
 
   load(actors: readonly ActorId[]) {
     return actors.map((actor) => {
+      this.#checkIndex("actors", actor);
       const sql = `SELECT token, version, state FROM actors WHERE ${OF_ACTOR}`;
       const { token = ABSENT, version = 0, state = null } = this.#get(sql, ...idOf(actor)) ?? {};
       const checked = state === null ? null : this.#checked(state, actor);
@@ -107,6 +119,7 @@ export class SqliteTables implements StoreOperations {
   receipts(wanted: Input<"receipts">) {
     const sql = `SELECT fingerprint, result FROM receipts WHERE ${OF_ACTOR} AND id = ?`;
     return wanted.map((each) => {
+      this.#checkIndex("receipts", each, Buffer.from(each.id));
       const row = this.#get(sql, ...idOf(each), Buffer.from(each.id));
       if (row === undefined) return null;
       const fingerprint = row["fingerprint"] as Uint8Array;
@@ -117,9 +130,17 @@ export class SqliteTables implements StoreOperations {
   entries(ranges: readonly EntryRange[]) {
     return ranges.map((range) => {
       const { collection, from, to, limit, reverse } = range;
-      const sql = `SELECT id, value FROM entries WHERE ${OF_ACTOR} AND collection = ?
+      const name = Buffer.from(collection);
+      // The subquery reads the key from the row; the outer query has it from the index.
+      const sql = `SELECT id, value, (type, key, collection, id) IS NOT (SELECT type, key, collection, id
+          FROM entries AS stored WHERE stored.rowid = entries.rowid) AS differs
+        FROM entries WHERE ${OF_ACTOR} AND collection = ?
         AND id >= ? AND id < ? ORDER BY id ${reverse ? "DESC" : "ASC"} LIMIT ?`;
-      const rows = this.#all(sql, ...idOf(range), Buffer.from(collection), from, to, limit);
+      const rows = this.#all(sql, ...idOf(range), name, from, to, limit);
+      if (rows.some(({ differs }) => differs === 1)) throw this.#badIndex(range);
+      this.#checkIndex("entries", range, name, reverse ? to : from);
+      const last = rows.at(-1)?.["id"] as Uint8Array | undefined;
+      if (last !== undefined) this.#checkIndex("entries", range, name, last);
       return rows.map(({ id, value }) => ({
         id: id as Uint8Array,
         value: this.#checked(value, range),
@@ -300,6 +321,19 @@ export class SqliteTables implements StoreOperations {
       const names = [...idOf(message), toSql("name", name), Buffer.from(method)];
       this.#run(sql, commit.token, ...names, everyMs, nowMs, dueAtMs, wakeAtMs, withChecksum(args));
     }
+  }
+
+  #checkIntegrity(): void {
+    const [verdict] = Object.values(this.#get("PRAGMA integrity_check(1)") ?? {});
+    if (verdict !== "ok") throw damaged(this.#path, String(verdict));
+  }
+
+  #checkIndex(table: KeyedTable, actor: ActorId, ...rest: readonly SqlValue[]): void {
+    if (this.#get(DAMAGE_NEAR[table], ...idOf(actor), ...rest)) throw this.#badIndex(actor);
+  }
+
+  #badIndex({ type, key }: ActorId): Error {
+    return damaged(this.#path, `its index does not match its rows near ${type}/${key}`);
   }
 
   #checkActive(): void {

@@ -31,7 +31,10 @@ export async function openSqlite(path: string, fresh: NewStore | undefined): Pro
       id,
       place,
       run: (name, input) => ask([name, input]) as never,
-      risks: async () => [],
+      async risks() {
+        await ask(["verify", null]);
+        return [];
+      },
       freeze: async () => void (await ask(["freeze", null])),
       close,
     };

@@ -21,15 +21,20 @@ export function checkName(what: string, name: unknown): string {
 
 /**
  * Options that earlier releases took with any further fields must go on doing so. Only a field that
- * differs from one of `names` in its case or punctuation is refused, since it is surely meant.
+ * differs from one of `names` in its case or punctuation gets a warning, since that one is surely meant.
  */
-export function checkSpelling(what: string, options: object, names: readonly string[]): void {
+export function misspelling(
+  what: string,
+  options: object,
+  names: readonly string[],
+): string | undefined {
   for (const field of Object.keys(options)) {
     if (names.includes(field)) continue;
     const letters = field.replace(/[_-]/g, "").toLowerCase();
     const meant = names.find((name) => name.toLowerCase() === letters);
-    if (meant !== undefined) throw invalid(`${what} has no option "${field}"; write "${meant}"`);
+    if (meant !== undefined) return `${what} ignores the option "${field}"; write "${meant}"`;
   }
+  return undefined;
 }
 
 export function checkFields(what: string, options: object, known: readonly string[]): void {

@@ -1,6 +1,6 @@
 /** Validates the options of a durable type. */
 import type { Durability, DurableOptions } from "./api.ts";
-import { checkFields, checkSpelling, invalid } from "./arguments.ts";
+import { checkFields, invalid } from "./arguments.ts";
 
 const COMMON = ["mailbox", "idleMs", "rebalance", "stuckMs", "http"];
 const DURABLE = ["version", "migrate", "batch", "staleReads"] as const;
@@ -13,7 +13,6 @@ export function readDurability(
 ): Durability | undefined {
   const { state, version = 1, migrate, batch = false, staleReads = [] } = options;
   if (state === undefined) {
-    checkSpelling(`the actor type ${type}`, options, ["state", "stuckMs", "http"]);
     const idle = DURABLE.find((name) => options[name] !== undefined);
     if (idle !== undefined) throw invalid(`${type}: ${idle} needs the option state`);
     return undefined;

@@ -20,7 +20,7 @@ const ADA = { type: "shop/cart", key: "ada" };
 let count = 0;
 
 afterEach(() => {
-  for (const { database } of files.splice(0)) if (database.isOpen) database.close();
+  for (const file of files.splice(0)) if (file.database.isOpen) file.close();
 });
 afterAll(() => fs.rmSync(folder, { recursive: true }));
 
@@ -38,7 +38,7 @@ function saved(state: string) {
     commitOf("ada", ABSENT, 1, { state: bytes(state) }),
     commitOf("bob", ABSENT, 2),
   ]);
-  file.database.close();
+  file.close();
   return path;
 }
 

@@ -1,4 +1,4 @@
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { referenceTo } from "../../../../agent/actors/reference.ts";
 import { defineActor, type Ref, withOptions } from "../../../../core/actors/definition.ts";
 import { readDurability } from "../../../../core/actors/durable/options.ts";
@@ -11,7 +11,6 @@ it("no option is accepted that would do nothing", () => {
   expect(read({ state, bacth: true })).toThrow('no option "bacth"');
   expect(read({ state, version: 2 })).toThrow("need each other");
   expect(read({ state, migrate: state })).toThrow("need each other");
-  expect(read({ State: state })).toThrow('write "state"');
   expect(read({ state: {} })).toThrow("state is a function");
 });
 
@@ -22,11 +21,15 @@ it("durable actors move eagerly and are ended when stuck, by default", () => {
   });
 });
 
-it("a misspelled idempotency key is refused, and other fields are still ignored", () => {
-  const Box = defineActor("box", () => ({}));
+it("a misspelled option gets a warning, because programs of earlier releases may pass it", () => {
+  using emit = vi.spyOn(process, "emitWarning").mockReturnValue();
+  const Box = defineActor("box", () => ({}), { State: state } as object);
+  expect(Box.warning).toContain('write "state"');
   const box = referenceTo({} as never, Box, "k") as Ref<typeof Box>;
-  expect(() => box[withOptions]({ idempotency_key: "a" } as object)).toThrow(
-    'write "idempotencyKey"',
-  );
-  expect(() => box[withOptions]({ timeoutMs: 5, label: "a" } as object)).not.toThrow();
+  box[withOptions]({ idempotency_key: "a" } as object);
+  box[withOptions]({ idempotency_key: "b" } as object);
+  box[withOptions]({ timeoutMs: 5, label: "a" } as object);
+  expect(emit.mock.calls.map(([text]) => text)).toEqual([
+    'withOptions ignores the option "idempotency_key"; write "idempotencyKey"',
+  ]);
 });
