@@ -129,8 +129,11 @@ function replace(this: Record<string, unknown>, name: string, converted: unknown
   if (typeof value === "bigint") return `${value}`;
   if (typeof value !== "object") return value;
   if (value instanceof Map || value instanceof Set) return [...value];
-  if (value instanceof Error) return { name: value.name, message: value.message };
-  if (value instanceof Uint8Array) return Buffer.from(value).toString("base64");
+  if (value instanceof Error)
+    return { name: value.name, message: value.message, code: Reflect.get(value, "code") };
+  if (value instanceof Uint8Array || value instanceof DataView) {
+    return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("base64");
+  }
   if (value instanceof ArrayBuffer) return Buffer.from(value).toString("base64");
   return ArrayBuffer.isView(value) && Symbol.iterator in value
     ? [...(value as Iterable<unknown>)]

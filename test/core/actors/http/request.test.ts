@@ -20,8 +20,10 @@ it("writes the values that JSON lacks", () => {
     Buffer.from("hi"),
     Int16Array.of(-1),
     new Date(0),
+    new DataView(Uint8Array.of(0, 104, 105).buffer, 1),
+    Object.assign(new Error("no"), { code: "E1" }),
   ];
   expect(String(toJsonLine(value))).toBe(
-    '["18446744073709551616",[[1,["a"]]],"aGk=",[-1],"1970-01-01T00:00:00.000Z"]\n',
+    '["18446744073709551616",[[1,["a"]]],"aGk=",[-1],"1970-01-01T00:00:00.000Z","aGk=",{"name":"Error","message":"no","code":"E1"}]\n',
   );
 });
