@@ -1,6 +1,6 @@
 /** Certificates that are not being renewed, and members that send bad signatures. */
 import type { Finding } from "./contract.ts";
-import type { Facts, FindingsOf } from "./facts.ts";
+import type { Facts, FindingsOf, Validity } from "./facts.ts";
 import { formatDuration, listNames, plural } from "./format.ts";
 import type { TrustCondition } from "./report.ts";
 
@@ -15,12 +15,19 @@ export const trustFindings: FindingsOf = (facts) => {
 
 type Report = TrustCondition & { readonly name: string };
 
+/** Three hours of a certificate that lasts a day. */
+const URGENT_SHARE = 1 / 8;
+
+function levelOf({ notBefore, notAfter }: Validity, { at }: Facts): Finding["level"] {
+  return notAfter - at <= URGENT_SHARE * (notAfter - notBefore) ? "critical" : "warning";
+}
+
 function noIssuer(reports: readonly Report[], facts: Facts): Finding | undefined {
   if (reports.length === 0 || reports.some(({ issuers }) => issuers > 0)) return undefined;
   const ends = facts.surroundings.nodes.flatMap(({ name, state, revoked }) => {
     const validity = state === "alive" && !revoked ? facts.certificates.get(name) : undefined;
     const isAtRisk = validity?.delegation !== undefined && validity.notAfter > facts.at;
-    return isAtRisk ? [{ name, leftMs: validity.notAfter - facts.at }] : [];
+    return isAtRisk ? [{ name, validity, leftMs: validity.notAfter - facts.at }] : [];
   });
   const [first] = ends.sort((one, other) => one.leftMs - other.leftMs);
   if (first === undefined) return undefined;
@@ -29,7 +36,7 @@ function noIssuer(reports: readonly Report[], facts: Facts): Finding | undefined
     rule: "no_issuer",
     node: null,
     service: null,
-    level: "warning",
+    level: levelOf(first.validity, facts),
     since: facts.at,
     title: `No issuer is up; the mesh serves for another ${formatDuration(first.leftMs)}`,
     brief: "no issuer",
@@ -53,7 +60,7 @@ function unrenewed(
     rule: "renewal",
     node: name,
     service: null,
-    level: "warning",
+    level: levelOf(validity, facts),
     since: facts.at,
     title: `${name} cannot renew its certificate, which ends in ${left}`,
     brief: `${name}: not renewed`,

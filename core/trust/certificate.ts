@@ -298,7 +298,7 @@ export function checkCertificate(
     return refuse(
       "expired",
       `the certificate of "${name}" expired at ${formatUtc(notAfter)}; issue a new one ` +
-        `with "grapevine ca issue"`,
+        `with "grapevine ca issue", or start its host with a new invite`,
     );
   }
   const { revocations, wall, roots } = expect;

@@ -39,6 +39,17 @@ it("says once that no issuer is up, and how long the mesh serves", () => {
   expect(findings()).toEqual([]);
 });
 
+it("makes a missing issuer critical in the last eighth of a certificate's life", () => {
+  for (const name of NODES) mesh.change(name, { trust: { ...CALM, issuers: 0 } });
+  const levels = [4, 2].map((hours) => {
+    const notAfter = mesh.nowMs + hours * HOUR_MS;
+    mesh.certificates.set("c", { notBefore: notAfter - 24 * HOUR_MS, notAfter, delegation: {} });
+    mesh.run(2, 1);
+    return findings().find(({ rule }) => rule === "no_issuer")?.level;
+  });
+  expect(levels).toEqual(["warning", "critical"]);
+});
+
 it("names a forger and its witnesses", () => {
   for (const name of ["a", "b"])
     mesh.change(name, { trust: { ...CALM, forgers: [{ agent: "c", count: 21 }] } });

@@ -10,7 +10,7 @@ import { type Authority, openAuthority } from "./authority.ts";
 import type { CertificateFile } from "./certificate-file.ts";
 import { base64Field } from "./files.ts";
 import { certify, checkRequest, OPERATOR_TTL_MS_MAX, type Subject } from "./issue.ts";
-import { findObstacle, type Records, readRecords, revokedAt } from "./renewal.ts";
+import { findListed, findObstacle, type Records, readRecords, revokedAt } from "./renewal.ts";
 import { certifyIssuer } from "./sign.ts";
 
 export interface RenewRequest {
@@ -58,7 +58,9 @@ export function renewFleet(request: RenewRequest): RenewedFleet {
     if (id === undefined || rows.get(kind + id)?.result === "renewed") continue;
     const row = { name: (node ?? issuer)?.name ?? "", id, kind, notAfter: null, why: "" };
     if (node?.delegation !== undefined) {
-      rows.set(kind + id, { ...row, result: "automatic", why: "issuers renew it" });
+      const revoked = findListed(node, [], records);
+      const result = revoked === undefined ? "automatic" : "skipped";
+      rows.set(kind + id, { ...row, result, why: revoked ?? "issuers renew it" });
       continue;
     }
     const outcome = node

@@ -95,10 +95,10 @@ function isRecorded(
 }
 
 /** An earlier copy of a revoked identity has the same key, so later certificates count, too. */
-function findRevocation(
-  { name, serial, notBefore, notAfter }: Certificate,
+export function findListed(
+  { name, serial, notBefore }: Certificate,
   later: readonly IssuedCertificate[],
-  { revoked: { entries, completeAfter } }: Records,
+  { revoked: { entries } }: Records,
 ): string | undefined {
   const own = [serial, ...later.map((issued) => issued.serial)];
   const serials = new Set([...own, ...own.map(originEntry)]);
@@ -107,10 +107,18 @@ function findRevocation(
       serials.has(revoked.serial) ||
       (revoked.serial === nameEntry(name) && revoked.revokedAt >= notBefore),
   );
-  if (entry !== undefined) {
-    return `"${name}" was revoked at ${formatUtc(entry.revokedAt)}; ${ISSUE_ANEW}`;
-  }
-  if (completeAfter < notAfter) return undefined;
+  return entry && `"${name}" was revoked at ${formatUtc(entry.revokedAt)}`;
+}
+
+function findRevocation(
+  certificate: Certificate,
+  later: readonly IssuedCertificate[],
+  records: Records,
+): string | undefined {
+  const { notAfter } = certificate;
+  const listed = findListed(certificate, later, records);
+  if (listed !== undefined) return `${listed}; ${ISSUE_ANEW}`;
+  if (records.revoked.completeAfter < notAfter) return undefined;
   return (
     `it expired at ${formatUtc(notAfter)}, and an earlier release then left expired certificates out of ` +
     `the revocation list, so the authority no longer knows whether it was revoked; ${ISSUE_ANEW}, and ` +
