@@ -25,6 +25,8 @@ export interface Privacy {
   rulesOf(service: ServiceKey, also?: DataRules): DataRules | undefined;
   /** Of the services to which the routes of this one lead, or those of any Gateway. */
   rulesOfBackends(service: ServiceKey | "gateways", also?: DataRules): DataRules | undefined;
+  /** Of all policies. */
+  rulesOfAll(also?: DataRules): DataRules | undefined;
   /** Of a workload of this host; if it is not proven, also of all that it could be. */
   rulesOfCaller(workload: string, isProven: boolean, also?: DataRules): DataRules | undefined;
   /** The region in a member's certificate; "" without one. */

@@ -263,7 +263,8 @@ export class DataNode<Instance extends LocalInstance> {
         return this.links.carrierTo(peer, view().members.get(peer)?.link ?? "", waiter);
       },
       chains: this.#chains,
-      faultAt: (instance, parent) => this.faults.faultAt(instance, parent),
+      faultAt: (instance, parent, matching) => this.faults.faultAt(instance, parent, matching),
+      faultsMatching: (header) => this.faults.matching(header),
       stopWaiting: (peer, waiter) => this.links.stopWaiting(peer, waiter),
       onRecord,
     });

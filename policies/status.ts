@@ -35,9 +35,9 @@ import { isDataPolicy } from "./privacy/data-policies.ts";
 import { dataPolicyConditions } from "./privacy/status.ts";
 import { reviewOf } from "./review/review.ts";
 import { backendOf, type ResolveBackend } from "./routes/backends.ts";
-import { isRoute, parentService, ROUTE_KINDS, Route } from "./routes/route.ts";
+import { isRoute, parentService, ROUTE_KINDS, Route, referencesOf } from "./routes/route.ts";
 import { validateRoute } from "./routes/route-problem.ts";
-import type { BackendObject, ParentRef } from "./routes/specs.ts";
+import type { ParentRef } from "./routes/specs.ts";
 import { attachedStatus } from "./services/status.ts";
 import { serviceWarnings } from "./services/warnings.ts";
 
@@ -86,7 +86,7 @@ export function statusOf(
   }
   added.push(...serviceWarnings(document, documents, (service) => facts.service?.(service)));
   if (isDataPolicy(document) && facts.view !== undefined) {
-    added.push(...dataPolicyConditions(document, facts.view));
+    added.push(...dataPolicyConditions(document, facts.view, documents));
   }
   if (added.length === 0) return status;
   return { ...status, conditions: [...conditions, ...added.map((each) => dated(each, document))] };
@@ -249,9 +249,4 @@ function resolved(
     return refuse("BackendNotFound", message);
   }
   return { type, status: "True", reason: type, message: "" };
-}
-
-function referencesOf({ backendRefs = [], filters = [] }: Route["rules"][number]): BackendObject[] {
-  const all = [...filters, ...backendRefs.flatMap((ref) => ref.filters ?? [])];
-  return [...backendRefs, ...all.flatMap(({ requestMirror }) => requestMirror?.backendRef ?? [])];
 }

@@ -5,7 +5,7 @@ import { type DataRules, type Privacy, refuseOutside } from "../privacy.ts";
 import type { DecisionRecord, Draft } from "../record.ts";
 import { redactRecord } from "../redaction.ts";
 import type { NodeId, ServiceKey } from "../types.ts";
-import type { InstanceView } from "../view.ts";
+import type { InstanceView, ServiceView } from "../view.ts";
 import type { Destination, OutboundRequest } from "./front.ts";
 
 export class AppliedPrivacy {
@@ -59,6 +59,15 @@ export class AppliedPrivacy {
     return refuseOutside(this.rules, this.#privacy.regionOf(self), "the caller's host");
   }
 
+  /** Whether all instances of a mirror are outside the request's regions. That is no failure of the mirror. */
+  withholdsCopy(mirror: ServiceView | undefined): boolean {
+    const { rules } = this;
+    const privacy = this.#privacy;
+    if (rules === undefined || privacy?.hasRegions !== true || !mirror?.instances.length)
+      return false;
+    return mirror.instances.every((instance) => !privacy.mayServe(instance, rules));
+  }
+
   /** `isKeySecret`: the key is a cookie, a credential or part of the query, which are never recorded. */
   redact(record: Draft<DecisionRecord>, isKeySecret: boolean): void {
     const privacy = this.#privacy;
@@ -71,6 +80,8 @@ export class AppliedPrivacy {
         rules,
       );
     }
+    // A mistyped name may have been meant for any service.
+    if (record.error === "unknown_service") rules = privacy.rulesOfAll(rules);
     if (rules !== undefined) redactRecord(record, rules, privacy);
     else if (isKeySecret && record.key !== null) record.key = privacy.hashKey(record.key);
   }

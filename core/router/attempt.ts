@@ -29,6 +29,8 @@ export class Attempt {
   deadline: Timer | undefined;
   startedAt = 0 as Millis;
   readonly #policies: RoutingPolicies;
+  /** The target, unless the outcome must not count for or against it. */
+  #judged: Target | undefined;
   #ticket: BreakerTicket = 0;
   /** Whether the outcome was reported to the breaker. */
   #isClassified = false;
@@ -41,7 +43,7 @@ export class Attempt {
 
   /** The object must be new or cleared. */
   start(target: Target | undefined, row: Draft<AttemptRecord>, now: Millis): void {
-    this.target = target;
+    this.target = this.#judged = target;
     this.row = row;
     this.startedAt = now;
     this.#isClassified = this.#isOver = this.#isHeard = false;
@@ -50,9 +52,19 @@ export class Attempt {
     target?.latency.start(now);
   }
 
+  /** A drill for some callers must not eject an instance for all others. */
+  inject(fault: InjectedFault): void {
+    this.fault = fault;
+    this.row.fault = fault.note;
+    if (fault.isSelective !== true) return;
+    this.#abandon();
+    this.#judged = undefined;
+  }
+
   /** Lets go of everything that belongs to its request. */
   clear(): void {
     this.row = this.target = this.fault = this.stream = this.deadline = undefined as never;
+    this.#judged = undefined;
   }
 
   /**
@@ -62,9 +74,9 @@ export class Attempt {
     this.row.headMs = offsetMs;
     this.row.status = head.status;
     if (head.headers.length > 0) this.row.grpcStatus = grpcStatusIn(head.headers);
-    if (this.target === undefined) return;
-    const { breaker, latency } = this.target;
     this.#hear(now);
+    if (this.#judged === undefined) return;
+    const { breaker, latency } = this.#judged;
     const evidence = this.#policies.classifyHead(head);
     if (evidence === undefined || evidence === "pending") {
       latency.answered(now - this.startedAt, now);
@@ -97,17 +109,17 @@ export class Attempt {
       this.#abandon();
       return;
     }
-    this.target?.breaker.fail(this.#ticket, evidence, now);
+    this.#judged?.breaker.fail(this.#ticket, evidence, now);
     // A long poll that is cut off says as much against hedging as one that is answered.
     if (error.short === "idle_timeout" && silentMs > 0)
-      this.target?.latency.answered(silentMs, now);
-    else if (evidence !== "refusal") this.target?.latency.failed(now - this.startedAt, now);
+      this.#judged?.latency.answered(silentMs, now);
+    else if (evidence !== "refusal") this.#judged?.latency.failed(now - this.startedAt, now);
   }
 
   /** Canceled by the client. If it waited for long without a response, that counts as latency. */
   canceled(offsetMs: number, now: Millis): void {
     if (!this.#over(offsetMs, "canceled", now)) return;
-    const { latency } = this.target ?? {};
+    const { latency } = this.#judged ?? {};
     const elapsedMs = now - this.startedAt;
     if (latency !== undefined && this.row.headMs === null && elapsedMs >= TELLING_WAIT_MS) {
       if (elapsedMs > latency.latencyMs(now)) latency.answered(elapsedMs, now);
@@ -125,13 +137,13 @@ export class Attempt {
       return;
     }
     if (!this.#over(offsetMs, "canceled", now)) return;
-    this.target?.breaker.fail(this.#ticket, "timeout", now);
-    this.target?.latency.failed(elapsedMs, now);
+    this.#judged?.breaker.fail(this.#ticket, "timeout", now);
+    this.#judged?.latency.failed(elapsedMs, now);
   }
 
   #report(evidence: Evidence | undefined, now: Millis): void {
-    if (this.target === undefined) return;
-    const { breaker, latency } = this.target;
+    if (this.#judged === undefined) return;
+    const { breaker, latency } = this.#judged;
     this.#isClassified = true;
     if (evidence === undefined) {
       breaker.succeed(this.#ticket, now);
@@ -173,6 +185,6 @@ export class Attempt {
   }
 
   #abandon(): void {
-    if (!this.#isClassified) this.target?.breaker.abandon(this.#ticket);
+    if (!this.#isClassified) this.#judged?.breaker.abandon(this.#ticket);
   }
 }

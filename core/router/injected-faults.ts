@@ -17,10 +17,19 @@ export interface InjectedFault {
   readonly delayMs: number;
   /** Takes the attempt instead of the instance; undefined if it only comes late. */
   readonly carrier: Carrier | undefined;
+  /** It strikes only requests with certain headers. */
+  readonly isSelective?: boolean;
 }
 
+/** Returns the names of the selective faults whose conditions a request meets. */
+export type FaultsMatching = (header: (name: string) => string | undefined) => readonly string[];
+
 /** What befalls an attempt at the instance, if anything does. `parent`: the service whose route chose it. */
-export type FaultAt = (instance: InstanceView, parent?: ServiceKey) => InjectedFault | undefined;
+export type FaultAt = (
+  instance: InstanceView,
+  parent?: ServiceKey,
+  matching?: readonly string[],
+) => InjectedFault | undefined;
 
 /** Answers in place of the instance. TCP has no answers: the connection is reset. */
 export function answerWith(status: number): AcceptStream {

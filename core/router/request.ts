@@ -17,6 +17,7 @@ import { head, REFUSED } from "../http/head.ts";
 import { isIdempotent, isSafe } from "../http/idempotence.ts";
 import { type RawHeaders, type ResponseHead, SWITCHING_PROTOCOLS } from "../http/message.ts";
 import { parseResponse } from "../http/parse.ts";
+import { headField } from "../http/rewrite-head.ts";
 import { NO_FIELDS } from "../http/syntax.ts";
 import { joinTrace } from "../http/trace-fields.ts";
 import {
@@ -97,6 +98,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   /** Where the request leaves the mesh, if it does and the server is declared. */
   #external: ExternalHost | undefined;
   #mirrors: readonly Mirror[] = NONE;
+  #matchingFaults: readonly string[] | undefined;
   #deadlineAt: Millis | undefined;
   #deadlineTimer: Timer | undefined;
   #lastHeardAt = 0 as Millis;
@@ -173,6 +175,8 @@ export class Request implements StreamEnd, CarrierWaiter {
     let next = at;
     const isCopy = this.#front.isMirror === true;
     this.#isPatient = !this.#isTunnel && head.isGrpc && !isCopy;
+    // Before a route edits the headers, and while they are still in SCRATCH.
+    this.#matchingFaults = this.#isTunnel ? NONE : this.#owner.options.faultsMatching?.(headField);
     const answer = isCopy ? undefined : this.#applyRoutes();
     const { destination } = this.#routes;
     this.#attempts.balanceBy(this.#routes.readKey(this.#front));
@@ -216,10 +220,14 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   #mirror(bodyKind: number, at: number, end: number): void {
     const { parent, gateway } = this.#routes;
-    this.#front.dataRules = this.#attempts.privacy.rules;
-    this.#mirrors = this.#routes.mirrors.map(
-      (to) => new Mirror(this.#owner, this.#front, { ...to, parent, gateway }, bodyKind, at, end),
-    );
+    const { privacy } = this.#attempts;
+    const { services } = this.#owner.options.view();
+    this.#front.dataRules = privacy.rules;
+    this.#mirrors = this.#routes.mirrors
+      .filter(({ service }) => !privacy.withholdsCopy(services.get(service)))
+      .map(
+        (to) => new Mirror(this.#owner, this.#front, { ...to, parent, gateway }, bodyKind, at, end),
+      );
   }
 
   /** Gives the answer if the routes of the service have one themselves. */
@@ -521,11 +529,9 @@ export class Request implements StreamEnd, CarrierWaiter {
     const { attemptMs } = this.#routes.limits;
     if (attemptMs > 0) this.#limitTime(attempt, attemptMs, now);
     const parent = this.#front.isMirror === true ? undefined : this.#routes.parent;
-    const fault = choice && this.#owner.options.faultAt?.(choice.target.instance, parent);
-    if (fault !== undefined) {
-      attempt.fault = fault;
-      row.fault = fault.note;
-    }
+    const fault =
+      choice && this.#owner.options.faultAt?.(choice.target.instance, parent, this.#matchingFaults);
+    if (fault !== undefined) attempt.inject(fault);
     const actors =
       choice === undefined && this.#isForActors ? this.#owner.options.actors : undefined;
     if (actors !== undefined) row.reason = "actor";

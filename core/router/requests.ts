@@ -21,7 +21,7 @@ import type { Caller } from "./caller.ts";
 import { CandidateSearch } from "./candidates.ts";
 import { ConnectionPins } from "./connection-pins.ts";
 import type { OutboundRequest } from "./front.ts";
-import type { FaultAt } from "./injected-faults.ts";
+import type { FaultAt, FaultsMatching } from "./injected-faults.ts";
 import type { BreakerState } from "./policy.ts";
 import { Request } from "./request.ts";
 import type { Routing } from "./routing.ts";
@@ -48,6 +48,7 @@ export interface RequestsOptions extends ChoiceOptions {
   readonly actors?: Carrier;
   /** Returns the fault to inject into an attempt, if any. */
   readonly faultAt?: FaultAt;
+  readonly faultsMatching?: FaultsMatching;
   readonly stopWaiting: (peer: NodeId, waiter: CarrierWaiter) => void;
   readonly chains?: CallChains;
   /** Receives the decision record of each request when it ends, and owns it from then on. */

@@ -1,6 +1,8 @@
 /** Fault: injects faults into a share of a service's attempts for a limited time. */
 import type { PolicyObject } from "../../core/policy.ts";
 import type { WallMillis } from "../../core/types.ts";
+import type { ConditionSpec } from "../routes/specs.ts";
+import { conditions } from "./conditions.ts";
 import { durationMs } from "./duration.ts";
 import { DURATION, OBJECT_NAME } from "./references.ts";
 import { choice, integer, isAbsent, list, object, type Schema } from "./schema.ts";
@@ -15,6 +17,8 @@ export interface InjectedFaultSpec {
   /** The share of attempts affected; default 100. */
   readonly percent?: number;
   readonly instances?: readonly string[];
+  /** Only requests that meet all of these are affected. */
+  readonly headers?: readonly ConditionSpec[];
   readonly delay?: string;
   readonly abort?: number;
   readonly reset?: true;
@@ -34,6 +38,7 @@ export const INJECTED_FAULT = object(
     expires: DURATION,
     percent: PERCENT,
     instances: list(OBJECT_NAME, { min: 1, max: 64 }),
+    headers: conditions(4_096),
     delay: DURATION,
     abort: integer(400, 599),
     reset: choiceOfTrue(),
@@ -47,7 +52,13 @@ export const INJECTED_FAULT = object(
     if (ends.length > 0 || !isAbsent(spec["delay"])) return;
     blame("needs delay, abort, reset or blackhole, such as delay: 300ms");
   },
-  ({ expires }, blame) => {
+  ({ expires, headers }, blame) => {
+    if (Array.isArray(headers) && headers.length === 0) {
+      blame(
+        "is empty, so the fault would affect all requests; remove it if that is meant",
+        "headers",
+      );
+    }
     const ms = durationMs(expires as string);
     if (ms > EXPIRES_MS_MAX) blame("must be 24h at most, so that no fault is forgotten", "expires");
     if (ms === 0) blame("must not be 0; delete the fault instead", "expires");

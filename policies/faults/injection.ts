@@ -19,6 +19,7 @@ import {
 } from "../documents/injected-faults.ts";
 import { OWN_GROUP, problemsOf } from "../documents/kinds.ts";
 import { targetsOf } from "../documents/targets.ts";
+import { type Condition, headerConditions, headersFit } from "../routes/conditions.ts";
 
 export interface ActiveFault {
   /** "NAMESPACE/NAME" of the Fault. */
@@ -34,8 +35,11 @@ interface Injected extends ActiveFault {
   readonly document: PolicyDocument;
   readonly share: number;
   readonly instances: readonly string[] | undefined;
+  readonly headers: readonly Condition[];
   readonly fault: InjectedFault;
 }
+
+const NONE: readonly string[] = [];
 
 export interface InjectionOptions {
   readonly random: Random;
@@ -66,14 +70,24 @@ export class FaultInjection {
     return this.#faults;
   }
 
+  /** Returns the names of the faults with conditions on headers that a request meets. */
+  matching(header: (name: string) => string | undefined): readonly string[] {
+    if (this.#faults.length === 0) return NONE;
+    return this.#faults
+      .filter(({ headers }) => headers.length > 0 && headersFit(headers, { header }))
+      .map(({ name }) => name);
+  }
+
   /** The first fault that strikes an attempt at the instance. */
   faultAt(
     { service, id, registered }: InstanceView,
     parent?: ServiceKey,
+    matching = NONE,
   ): InjectedFault | undefined {
     if (this.#faults.length === 0) return undefined;
     this.#dropEnded();
-    for (const { services, instances, share, fault } of this.#faults) {
+    for (const { name, services, instances, share, fault } of this.#faults) {
+      if (fault.isSelective === true && !matching.includes(name)) continue;
       const isTarget = services.some(
         (each) => each === service || each === parent || each === registered?.service,
       );
@@ -97,16 +111,23 @@ export class FaultInjection {
     const accept = acceptOf(spec);
     const what = effectOf(spec);
     const carrier = accept && this.#options.carrierTo(accept);
+    const headers = headerConditions(spec.headers);
+    // The values stay out of it: they may identify a user, and the verdict repeats this text.
+    const whose =
+      headers.length > 0
+        ? `with a matching ${headers.map((each) => each.name).join(" and ")} `
+        : "";
     return {
       document,
       name,
       services: targetsOf(document),
-      effect: `${percent}% of the attempts ${instances ? `at ${instances.join(", ")} ` : ""}${what}`,
+      effect: `${percent}% of the attempts ${whose}${instances ? `at ${instances.join(", ")} ` : ""}${what}`,
       since: document.createdAt,
       until: endOf(document) as WallMillis,
       share: percent / 100,
       instances,
-      fault: { note: `Fault ${name}: ${what}`, delayMs, carrier },
+      headers,
+      fault: { note: `Fault ${name}: ${what}`, delayMs, carrier, isSelective: headers.length > 0 },
     };
   }
 }

@@ -38,6 +38,7 @@ export class DataPolicies implements Privacy {
   #combined = new Map<string, CombinedRules>();
   #find: (service: string) => CombinedRules | null = () => null;
   #ofGateways: DataRules | undefined;
+  #ofAll: DataRules | undefined;
   #local: { readonly services: unknown; readonly rules: DataRules | undefined } | undefined;
 
   constructor(options: DataPoliciesOptions) {
@@ -57,7 +58,7 @@ export class DataPolicies implements Privacy {
       }
     }
     this.#combined = new Map();
-    this.#local = undefined;
+    this.#local = this.#ofAll = undefined;
     this.#find = memoize(
       (service) => this.#combine(this.policiesOf(service as ServiceKey)) ?? null,
     );
@@ -87,9 +88,14 @@ export class DataPolicies implements Privacy {
     return isProven ? rules : this.#union(this.#rulesOfHost(), rules);
   }
 
+  rulesOfAll(also?: DataRules): DataRules | undefined {
+    this.#ofAll ??= this.#combine([...this.#byName.values()]);
+    return this.#union(this.#ofAll, also);
+  }
+
   /** For a client whose destination is not known. */
   addressOf(remote: string): string {
-    return this.#combine([...this.#byName.values()])?.addressOf(remote) ?? remote;
+    return this.rulesOfAll()?.addressOf(remote) ?? remote;
   }
 
   regionOf(agent: NodeId): string {

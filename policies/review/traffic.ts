@@ -47,6 +47,7 @@ function reviewLimit(policy: Field): readonly Finding[] {
 export function reviewFault(fault: Field): readonly Finding[] {
   return [
     ...noEffectOnActors(fault),
+    ...reviewHeaderConditions(fault, "spec.headers"),
     ...[...below(fault, "spec.reset"), ...below(fault, "spec.blackhole")]
       .filter(({ value }) => value !== true)
       .map(({ path }) => error(path, "is a string and injects nothing; write true without quotes")),

@@ -4,7 +4,7 @@ import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { GATEWAY_GROUP } from "../documents/kinds.ts";
 import { compareAge } from "../documents/policy-index.ts";
-import type { ParentRef, RouteSpec, RuleSpec } from "./specs.ts";
+import type { BackendObject, ParentRef, RouteSpec, RuleSpec } from "./specs.ts";
 
 /** If routes of several kinds are attached to a port, only the first kind in this order applies. */
 export const ROUTE_KINDS = ["GRPCRoute", "HTTPRoute", "TLSRoute", "TCPRoute"] as const;
@@ -54,4 +54,13 @@ export function isRoute({ group, kind }: PolicyDocument): boolean {
 /** Sorts routes by age, oldest first, then by namespace and name. */
 export function compareRoutes({ document: one }: Route, { document: other }: Route): number {
   return compareAge(one, other);
+}
+
+/** The backends of a rule, and its mirrors. */
+export function referencesOf({
+  backendRefs = [],
+  filters = [],
+}: Route["rules"][number]): BackendObject[] {
+  const all = [...filters, ...backendRefs.flatMap((ref) => ref.filters ?? [])];
+  return [...backendRefs, ...all.flatMap(({ requestMirror }) => requestMirror?.backendRef ?? [])];
 }

@@ -200,6 +200,7 @@ it("finds no planted value in any output, and without a policy no credential", a
     }
     await get(a, `http://accounts.shop.mesh/${user}`, { ...headers, "grapevine-key": user });
     await get(a, `http://front.shop.mesh/unrouted/${user}${QUERY}`, headers);
+    await get(a, `http://accounts.mesh/users/${user}`, headers);
     await edge(`/users/${user}${QUERY}`, headers);
     await edge(`/unrouted/${user}${QUERY}`, headers);
     expect(statuses.slice(0, 6)).toEqual([200, 200, 403, 500, 502, 502]);
@@ -357,6 +358,9 @@ it("keeps requests, copies, actors and records inside the certified regions", as
   const { stdout } = await fleet.command(eu, ["policy", "get", "datapolicy/customers"]);
   expect(stdout).toMatch(/customers +InstancesOutside /);
   expect(stdout).not.toContain("upgrade");
+  const listed = await fleet.command(eu, ["policy", "get", "datapolicy/customers", "--json"]);
+  expect(listed.stdout).toContain("shop/copies/us on us");
+  expect(await observed(eu)).not.toContain("shop/copies/users/{id}");
 
   await fleet.api(eu, "DELETE", "/v1/services/shop/accounts/eu");
   for (const name of NAMES) await expect.poll(() => statusAt(eu, name), PATIENT).toBe(503);

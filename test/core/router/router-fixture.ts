@@ -8,7 +8,7 @@ import { acceptInMemory } from "../../../core/memory/memory-instance.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type { DecisionRecord } from "../../../core/record.ts";
 import type { OutboundRequest } from "../../../core/router/front.ts";
-import type { FaultAt } from "../../../core/router/injected-faults.ts";
+import type { FaultAt, FaultsMatching } from "../../../core/router/injected-faults.ts";
 import { Requests } from "../../../core/router/requests.ts";
 import type { Routing } from "../../../core/router/routing.ts";
 import { SERVICE_DEFAULTS, type ServiceSettings } from "../../../core/router/service-settings.ts";
@@ -29,6 +29,7 @@ export class RouterFixture {
   view: MeshView;
   /** Injected faults, if the test has any. */
   faultAt: FaultAt = () => undefined;
+  faultsMatching: FaultsMatching = () => [];
   routing: Routing = NO_ROUTES;
   /** Agents to which a link is still being opened. */
   readonly awaited = new Set<string>();
@@ -76,7 +77,8 @@ export class RouterFixture {
         this.#waiting.add(waiter);
         return undefined;
       },
-      faultAt: (instance) => this.faultAt(instance),
+      faultAt: (...attempt) => this.faultAt(...attempt),
+      faultsMatching: (header) => this.faultsMatching(header),
       stopWaiting: (_agent, waiter) => this.#waiting.delete(waiter),
       onRecord: (record) => this.records.push(record),
     });

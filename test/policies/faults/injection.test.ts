@@ -35,7 +35,8 @@ function troubled(spec: object) {
     },
   };
   faults.compile([document]);
-  mesh.faultAt = (each) => faults.faultAt(each);
+  mesh.faultAt = (...attempt) => faults.faultAt(...attempt);
+  mesh.faultsMatching = (header) => faults.matching(header);
   return { mesh, faults, document };
 }
 
@@ -53,6 +54,31 @@ describe("an injected fault", () => {
     expect(struck[0]).toMatchObject({ instance: "a", status: 503 });
     expect(struck[0]?.fault).toBe("Fault default/drill: answered with 503");
     mesh.expectQuiet(10);
+  });
+
+  it("with headers strikes one user on every attempt, and ejects nothing for the others", () => {
+    const headers = [{ name: "X-User", type: "RegularExpression", value: "test-\\d+" }];
+    const { mesh, faults } = troubled({ abort: 503, headers });
+    const as = (user: string) =>
+      mesh.open(front({ headers: ["Host", "web.mesh", "x-user", user] }));
+    for (let round = 0; round < 30; round += 1) {
+      const { observer } = as("test-7");
+      mesh.clock.advance(1_000);
+      expect(observer.lines[0]).toBe("head 503");
+    }
+    expect(mesh.requests.snapshot().targets.map(({ breaker }) => breaker)).toEqual([
+      "closed",
+      "closed",
+    ]);
+    for (const open of [() => as("ada"), () => mesh.open(front())]) {
+      const { observer } = open();
+      mesh.backends.last.answer();
+      expect(observer.lines[0]).toBe("head 200");
+    }
+    expect(faults.active[0]?.effect).toBe(
+      "100% of the attempts with a matching x-user answered with 503",
+    );
+    mesh.expectQuiet(32);
   });
 
   it("delays what the instance answers", () => {

@@ -153,8 +153,9 @@ function faults(documents: Documents): unknown {
     carrierTo: () => ({}) as Carrier,
   });
   injection.compile(documents);
+  const matching = injection.matching((name) => (name === "x-user" ? "ada" : undefined));
   const struck = [..."aaaaaaaabb"].map((id) =>
-    injection.faultAt({ service: ORDERS, id } as InstanceView),
+    injection.faultAt({ service: ORDERS, id } as InstanceView, undefined, matching),
   );
   return [struck, injection.active.map(({ until }) => until)];
 }

@@ -314,9 +314,12 @@ export const SAMPLES: readonly PolicyObject[] = [
   }),
   ...policies(
     "Fault",
-    ...[{ percent: 50, instances: ["a"], abort: 503 }, { reset: true }, { blackhole: true }].map(
-      (spec) => ({ expires: "1m", delay: "1s", ...spec }),
-    ),
+    ...[
+      { percent: 50, instances: ["a"], abort: 503 },
+      { reset: true },
+      { blackhole: true },
+      { headers: [{ name: "x-user", type: "RegularExpression", value: "a.*" }] },
+    ].map((spec) => ({ expires: "1m", delay: "1s", ...spec })),
   ),
   withSpec("Service", SERVICE),
   objectOf("Namespace", "web", {}),
