@@ -28,6 +28,8 @@ import { Admission, type AdmissionSnapshot } from "../policies/admission.ts";
 import { FaultInjection } from "../policies/faults/injection.ts";
 import { RateLimits } from "../policies/limits/rate-limits.ts";
 import type { LimitPortions } from "../policies/limits/thread-portions.ts";
+import type { NetworkState } from "../policies/network/contract.ts";
+import { NetworkPolicies } from "../policies/network/network-policies.ts";
 import { DataPolicies } from "../policies/privacy/data-policies.ts";
 import { Residency } from "../policies/privacy/residency.ts";
 import { CompiledRouting } from "../policies/routes/routing.ts";
@@ -93,6 +95,7 @@ export class DataNode<Instance extends LocalInstance> {
   readonly inFlight: InFlight<Instance>;
   readonly access: AccessControl;
   readonly privacy: DataPolicies;
+  readonly network: NetworkPolicies;
   readonly inboundPolicies: InboundPolicies;
   readonly callers: Callers;
   readonly services: Services;
@@ -122,6 +125,7 @@ export class DataNode<Instance extends LocalInstance> {
       routing: () => this.#routing,
       namespace,
     });
+    this.network = new NetworkPolicies(options.view, () => this.#routing);
     this.access = new AccessControl(
       (report) => listener.onAccess?.(report),
       (service, caller) => listener.onCaller?.(service, caller),
@@ -212,11 +216,17 @@ export class DataNode<Instance extends LocalInstance> {
     this.gate.connections.reconsider(this.inboundPolicies);
   }
 
+  /** Enforces the NetworkPolicy objects of this node's cluster from now on. */
+  setNetwork(state: NetworkState): void {
+    this.network.update(state);
+    this.gate.connections.reconsider(this.inboundPolicies);
+  }
+
   #createInboundPolicies(self: NodeId): InboundPolicies {
     const residency = new Residency(this.privacy, self, (agent) => this.callers.regionOf(agent));
     this.access.privacy = this.privacy;
     // They apply in this order.
-    return new InboundPolicies([residency, this.access, this.limits, this.admission]);
+    return new InboundPolicies([residency, this.network, this.access, this.limits, this.admission]);
   }
 
   #createLimits({ clock, exchange, shared, view }: DataNodeOptions<Instance>): RateLimits {
@@ -263,6 +273,7 @@ export class DataNode<Instance extends LocalInstance> {
         return this.links.carrierTo(peer, view().members.get(peer)?.link ?? "", waiter);
       },
       chains: this.#chains,
+      pods: this.network,
       faultAt: (instance, parent, matching) => this.faults.faultAt(instance, parent, matching),
       faultsMatching: (header) => this.faults.matching(header),
       stopWaiting: (peer, waiter) => this.links.stopWaiting(peer, waiter),

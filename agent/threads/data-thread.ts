@@ -150,6 +150,9 @@ export class DataThread {
       case "egress":
         this.#egress = message.egress;
         return;
+      case "network":
+        this.#node.setNetwork(message.state);
+        return;
       case "workloads":
         this.#workloads = workloadsWith(message.passwords);
         return;

@@ -9,6 +9,7 @@ import type { BreakerState } from "../../core/router/policy.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { InstanceView, LocalInstance } from "../../core/view.ts";
 import type { DataSnapshot } from "../../node/data-node.ts";
+import type { NetworkState } from "../../policies/network/contract.ts";
 import type { ListenerEvent } from "../../transport/http/listener.ts";
 import type { LinkTransportEvent } from "../../transport/link/link-transport.ts";
 import type { DataLoop } from "../../transport/loop/data-loop.ts";
@@ -84,6 +85,7 @@ export type ThreadUpdate =
   | { readonly kind: "instances"; readonly instances: readonly InstanceData[] }
   | { readonly kind: "trust"; readonly trust: TrustData }
   | { readonly kind: "egress"; readonly egress: AgentConfig["egress"] }
+  | { readonly kind: "network"; readonly state: NetworkState }
   /** The passwords of the workloads of this host. */
   | { readonly kind: "workloads"; readonly passwords: Readonly<Record<string, string>> }
   /** A member is dead or has left. */

@@ -11,7 +11,7 @@ import { changesBetween, emptyView } from "./view-changes.ts";
 /** Messages that replace all earlier ones of their kind. */
 export type WholeUpdate = Extract<
   ThreadUpdate,
-  { kind: "instances" | "trust" | "egress" | "workloads" }
+  { kind: "instances" | "trust" | "egress" | "network" | "workloads" }
 >;
 
 export class ThreadUpdates {

@@ -176,14 +176,14 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     { instance, port, caller }: Place<Instance, Target>,
     attempt: InboundAttempt,
     isTunnel: boolean,
-    { addressed }: OpeningExtension,
+    { addressed, pod }: OpeningExtension,
   ): OpenConnection | undefined {
     if (instance === undefined) return undefined;
     const { service, id } = instance;
     const { kind, method, path } = isTunnel ? ARRIVED_CONNECTION : ARRIVED_REQUEST;
     // A copy, because the head is gone by then.
     const kept = { kind, method, path, field: () => undefined };
-    const arrival = { service, instance: id, port, peer, caller, head: kept, addressed };
+    const arrival = { service, instance: id, port, peer, caller, head: kept, addressed, pod };
     return this.#options.gate.connections.add(arrival, attempt);
   }
 
@@ -246,11 +246,11 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     peer: NodeId,
     isTunnel: boolean,
     { instance, port, caller }: Place<Instance, Target>,
-    { addressed }: OpeningExtension,
+    { addressed, pod }: OpeningExtension,
   ): InboundAttempt | GrapevineError {
     if (instance === undefined) return OUTSIDE_VISIT;
     const arrived = isTunnel ? ARRIVED_CONNECTION : ARRIVED_REQUEST;
-    return this.#options.gate.admit(peer, instance, port, arrived, caller, addressed);
+    return this.#options.gate.admit(peer, instance, port, arrived, caller, addressed, pod);
   }
 
   #poolOf(target: Target): StreamingPool<Target> {

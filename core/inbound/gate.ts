@@ -154,6 +154,7 @@ export class Gate<Instance extends LocalInstance> {
     head: ArrivedHead,
     caller: string,
     addressed: readonly Addressed[] = NONE,
+    pod = "",
   ): InboundAttempt | GrapevineError {
     // First, because policies count what they let in.
     const load = this.#findLoad(instance);
@@ -169,6 +170,7 @@ export class Gate<Instance extends LocalInstance> {
     attempt.caller = caller;
     attempt.head = head;
     attempt.addressed = addressed;
+    attempt.pod = pod;
     attempt.startedAt = now;
     attempt.status = 0;
     attempt.isIdle = attempt.isStreaming = false;

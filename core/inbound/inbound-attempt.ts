@@ -50,6 +50,7 @@ export class InboundAttemptRow<Instance>
   caller = "";
   head: ArrivedHead = ARRIVED_CONNECTION;
   addressed: readonly Addressed[] = [];
+  pod = "";
   readonly trace: TraceId = [0, 0, 0, 0];
   startedAt = 0 as Millis;
   /** Undefined unless the attempt is in flight. */

@@ -35,6 +35,8 @@ export interface InboundRequest {
   readonly caller: string;
   readonly head: ArrivedHead;
   readonly addressed?: readonly Addressed[];
+  /** What the caller's agent says about the calling pod; mostly "". */
+  readonly pod?: string;
   /** Set if `service` is one that the caller addressed: the attempt as it has arrived. */
   readonly arrived?: InboundRequest;
 }

@@ -39,6 +39,8 @@ export interface ProxyUser {
   readonly service: string;
   /** It has sent the password of this workload. Otherwise the name is only a hint for people. */
   readonly isAuthenticated: boolean;
+  /** The UID of the pod whose calls are captured. */
+  readonly pod?: string | undefined;
 }
 
 /** The authenticated workload; undefined if the listener cannot tell. */

@@ -42,6 +42,7 @@ import {
   REPLY,
 } from "../stream/frames.ts";
 import { blankOpening, type Opening, openingName } from "../stream/opening.ts";
+import { withPod } from "../stream/opening-extension.ts";
 import type { Stream, StreamEnd } from "../stream/stream.ts";
 import { decodeError } from "../stream/wire-error.ts";
 import { halfOfId } from "../trace.ts";
@@ -535,7 +536,17 @@ export class Request implements StreamEnd, CarrierWaiter {
     const actors =
       choice === undefined && this.#isForActors ? this.#owner.options.actors : undefined;
     if (actors !== undefined) row.reason = "actor";
-    const carrier = actors ?? fault?.carrier ?? this.#owner.options.carrierTo(agent, this);
+    const pod = this.#front.user?.pod;
+    const refusal =
+      pod === undefined
+        ? undefined
+        : this.#owner.options.pods?.refusal(
+            pod,
+            choice?.target.instance,
+            this.#routes.destination.port,
+          );
+    const carrier =
+      refusal ?? actors ?? fault?.carrier ?? this.#owner.options.carrierTo(agent, this);
     if (carrier === undefined) this.#awaited = agent;
     else if (carrier instanceof GrapevineError) this.#onFailed(carrier);
     else this.#open(attempt, carrier);
@@ -573,6 +584,10 @@ export class Request implements StreamEnd, CarrierWaiter {
       : this.#routes.limits.attemptMs || endlessMs;
     opening.port = registeredPort(target?.instance, destination.port);
     opening.extension = this.#routes.extensionFor(carrier, target?.instance, this.#front);
+    if (user?.pod !== undefined && carrier.acceptsExtension) {
+      const pod = this.#owner.options.pods?.describe(user.pod, target?.instance) ?? "";
+      opening.extension = withPod(opening.extension, pod);
+    }
     opening.name = openingName(place, workloadOf(user), isLeaving ? remote : undefined);
     return opening;
   }

@@ -22,6 +22,7 @@ import { CandidateSearch } from "./candidates.ts";
 import { ConnectionPins } from "./connection-pins.ts";
 import type { OutboundRequest } from "./front.ts";
 import type { FaultAt, FaultsMatching } from "./injected-faults.ts";
+import type { PodNetwork } from "./pod-network.ts";
 import type { BreakerState } from "./policy.ts";
 import { Request } from "./request.ts";
 import type { Routing } from "./routing.ts";
@@ -49,6 +50,7 @@ export interface RequestsOptions extends ChoiceOptions {
   /** Returns the fault to inject into an attempt, if any. */
   readonly faultAt?: FaultAt;
   readonly faultsMatching?: FaultsMatching;
+  readonly pods?: PodNetwork;
   readonly stopWaiting: (peer: NodeId, waiter: CarrierWaiter) => void;
   readonly chains?: CallChains;
   /** Receives the decision record of each request when it ends, and owns it from then on. */

@@ -1,8 +1,8 @@
 /**
  * What an opening says besides the instance, from link protocol 4 on. Most requests need none of it.
- * The text has six fields, separated by spaces and empty where they do not apply:
+ * The text has seven fields, separated by spaces and empty where they do not apply:
  *
- *     parent | parent for access only | selecting service | pin | path before a route rewrote it | Gateway
+ *     parent | parent for access only | selecting service | pin | path before a route rewrote it | Gateway | pod
  */
 import { internalize } from "../collections/internalize.ts";
 import { memoize } from "../collections/memoize.ts";
@@ -24,6 +24,8 @@ export interface OpeningExtension {
   readonly pin: string;
   /** The Gateway whose client certificate an instance that speaks TLS is to get; mostly "". */
   readonly gateway: string;
+  /** Describes the calling pod, in a cluster that has NetworkPolicy objects; mostly "". */
+  readonly pod: string;
 }
 
 export interface ExtensionFields {
@@ -38,7 +40,7 @@ export interface ExtensionFields {
   readonly gateway?: string | undefined;
 }
 
-export const NO_EXTENSION: OpeningExtension = { addressed: [], pin: "", gateway: "" };
+export const NO_EXTENSION: OpeningExtension = { addressed: [], pin: "", gateway: "", pod: "" };
 
 /** A frame has no room for a second path of full length. */
 const PATH_CHARS_MAX = 8 * 1024;
@@ -61,9 +63,18 @@ export function formatExtension({
   return gateway === "" ? text : `${text} ${gateway}`;
 }
 
+const FIELDS_BEFORE_POD = 6;
+
+/** Adds the description of a pod to a result of formatExtension. */
+export function withPod(extension: string, pod: string): string {
+  if (pod === "") return extension;
+  const fields = extension === "" ? 1 : extension.split(" ").length;
+  return `${extension}${" ".repeat(1 + FIELDS_BEFORE_POD - fields)}${pod}`;
+}
+
 /** Ignores fields that later versions may append. */
 export const parseExtension = memoize((text): OpeningExtension => {
-  const [parent = "", checked = "", selecting = "", pin = "", path = "", gateway = ""] =
+  const [parent = "", checked = "", selecting = "", pin = "", path = "", gateway = "", pod = ""] =
     text.split(" ");
   const addressed = [
     { service: parent, isAccessOnly: false, path },
@@ -72,5 +83,5 @@ export const parseExtension = memoize((text): OpeningExtension => {
   ]
     .filter(({ service }) => service !== "")
     .map((each) => ({ ...each, service: internalize(each.service) as ServiceKey }));
-  return { addressed, pin, gateway };
+  return { addressed, pin, gateway, pod };
 });

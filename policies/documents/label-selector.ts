@@ -1,5 +1,16 @@
-/** The label selectors by which Gateways choose namespaces. */
+/** Kubernetes' label selectors, by which Gateways choose namespaces, and NetworkPolicy objects pods. */
 import { choice, labels, list, object, type Rule, text } from "./schema.ts";
+
+export type Labels = Readonly<Record<string, string>>;
+
+export interface LabelSelector {
+  readonly matchLabels?: Labels;
+  readonly matchExpressions?: readonly {
+    readonly key: string;
+    readonly operator: string;
+    readonly values?: readonly string[];
+  }[];
+}
 
 const valuesFitOperator: Rule = ({ operator, values }, blame) => {
   const hasValues = Array.isArray(values) && values.length > 0;
@@ -24,3 +35,27 @@ export const LABEL_SELECTOR = object({
   matchLabels: labels,
   matchExpressions: list(EXPRESSION, { max: 1_024 }),
 });
+
+export function selects(
+  { matchLabels = {}, matchExpressions = [] }: LabelSelector,
+  labels: Labels,
+): boolean {
+  return (
+    Object.entries(matchLabels).every(([key, value]) => labels[key] === value) &&
+    matchExpressions.every(({ key, operator, values = [] }) => {
+      const value = Object.hasOwn(labels, key) ? labels[key] : undefined;
+      switch (operator) {
+        case "In":
+          return value !== undefined && values.includes(value);
+        case "NotIn":
+          return value === undefined || !values.includes(value);
+        case "Exists":
+          return value !== undefined;
+        case "DoesNotExist":
+          return value === undefined;
+        default:
+          return false;
+      }
+    })
+  );
+}

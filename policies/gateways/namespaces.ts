@@ -1,19 +1,11 @@
 /** Determines which namespaces a Gateway or listener accepts. */
+import { type LabelSelector, selects } from "../documents/label-selector.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import { isSelective } from "../documents/slips.ts";
 
 export interface NamespaceRule {
   readonly from?: string;
   readonly selector?: LabelSelector;
-}
-
-interface LabelSelector {
-  readonly matchLabels?: Readonly<Record<string, string>>;
-  readonly matchExpressions?: readonly {
-    readonly key: string;
-    readonly operator: string;
-    readonly values?: readonly string[];
-  }[];
 }
 
 /** `home`: the namespace that "Same" refers to. */
@@ -30,28 +22,4 @@ export function admits(
     | { readonly labels?: Readonly<Record<string, string>> }
     | undefined;
   return selects(selector, { ...metadata?.labels, "kubernetes.io/metadata.name": namespace });
-}
-
-function selects(
-  { matchLabels = {}, matchExpressions = [] }: LabelSelector,
-  labels: Readonly<Record<string, string>>,
-): boolean {
-  return (
-    Object.entries(matchLabels).every(([key, value]) => labels[key] === value) &&
-    matchExpressions.every(({ key, operator, values = [] }) => {
-      const value = labels[key];
-      switch (operator) {
-        case "In":
-          return value !== undefined && values.includes(value);
-        case "NotIn":
-          return value === undefined || !values.includes(value);
-        case "Exists":
-          return value !== undefined;
-        case "DoesNotExist":
-          return value === undefined;
-        default:
-          return false;
-      }
-    })
-  );
 }

@@ -1,0 +1,11 @@
+/** What the router asks about requests of pods, so that Kubernetes' NetworkPolicy holds in the mesh. */
+import type { GrapevineError } from "../errors.ts";
+import type { InstanceView } from "../view.ts";
+
+/** `pod` is the UID of a pod on this host. */
+export interface PodNetwork {
+  /** Describes the caller to the agent of the instance; "" if that has no use for it. */
+  describe(pod: string, to: InstanceView | undefined): string;
+  /** Returns why the pod must not call the instance. Without one, the call is for an actor or leaves the mesh. */
+  refusal(pod: string, to: InstanceView | undefined, port: number): GrapevineError | undefined;
+}

@@ -1,0 +1,62 @@
+/** Kubernetes' NetworkPolicy (networking.k8s.io/v1), and what an agent must know to apply it. */
+import type { LabelSelector, Labels } from "../documents/label-selector.ts";
+
+/** The tag by which an instance says that it is a pod of this cluster. */
+export const CLUSTER_TAG = "grapevine.dev/cluster";
+
+export interface NetworkPolicy {
+  readonly metadata: { readonly namespace: string; readonly name: string };
+  readonly spec?: {
+    readonly podSelector?: LabelSelector;
+    readonly policyTypes?: readonly string[];
+    readonly ingress?: readonly {
+      readonly from?: readonly Peer[];
+      readonly ports?: readonly Port[];
+    }[];
+    readonly egress?: readonly {
+      readonly to?: readonly Peer[];
+      readonly ports?: readonly Port[];
+    }[];
+  };
+}
+
+export interface Peer {
+  readonly podSelector?: LabelSelector;
+  readonly namespaceSelector?: LabelSelector;
+  readonly ipBlock?: { readonly cidr: string; readonly except?: readonly string[] };
+}
+
+export interface Port {
+  readonly protocol?: string;
+  readonly port?: number | string;
+  readonly endPort?: number;
+}
+
+/** One end of a connection. Whatever is not a pod of the cluster has only addresses. */
+export interface Endpoint {
+  readonly addresses: readonly string[];
+  readonly namespace?: string;
+  readonly labels?: Labels;
+  /** The TCP ports of its containers, by name. */
+  readonly namedPorts?: Readonly<Record<string, number>>;
+}
+
+export interface LocalPod extends Required<Endpoint> {
+  readonly uid: string;
+  readonly name: string;
+  /** For "NAMESPACE/SERVICE/INSTANCE": the pod's port behind each port of the service. */
+  readonly instances: Readonly<Record<string, Readonly<Record<number, number>>>>;
+}
+
+/** Plain data, because data threads get a copy. */
+export interface NetworkState {
+  /** The value of CLUSTER_TAG; it has no blanks or semicolons. */
+  readonly cluster: string;
+  /** Of all enrolled namespaces. */
+  readonly policies: readonly NetworkPolicy[];
+  /** The labels of the enrolled namespaces, by name. */
+  readonly namespaces: Readonly<Record<string, Labels>>;
+  readonly pods: readonly LocalPod[];
+}
+
+export const NO_NETWORK: NetworkState = { cluster: "", policies: [], namespaces: {}, pods: [] };
