@@ -6,6 +6,7 @@
 import { flushCompileCache } from "node:module";
 import type { AgentConfig } from "./config/config.ts";
 import { Agent } from "./daemon/agent.ts";
+import { openPlatform } from "./daemon/open-platform.ts";
 import { reload } from "./daemon/reload.ts";
 import { notifySystemd } from "./systemd.ts";
 import { Log } from "./telemetry/log.ts";
@@ -19,7 +20,9 @@ export async function runAgent(config: AgentConfig): Promise<never> {
   tuneV8();
   const log = new Log({ level: config.logLevel });
   guardProcess(log);
-  const agent = await Agent.open(config, log);
+  const platform = await openPlatform(config, log);
+  const agent = await Agent.open(platform?.config ?? config, log);
+  agent.platform = platform;
   listenToSignals(agent, log);
   const cutOff = await serve(agent).catch(async (error: unknown) => {
     await agent.stop();
@@ -37,10 +40,11 @@ export async function runAgent(config: AgentConfig): Promise<never> {
 
 /** Resolves once the agent has left, with the number of requests that were cut off. */
 async function serve(agent: Agent): Promise<number> {
-  const { config, events, failure, node } = agent.parts;
+  const { config, events, failure } = agent.parts;
   const over = Promise.race([agent.left, failure.promise]);
   await Promise.race([agent.join(), over]);
-  if (!node.isLeaving) {
+  if (!agent.isLeaving) await Promise.race([agent.platform?.start(agent), over]);
+  if (!agent.isLeaving) {
     process.stdout.write(`${readyLine(agent, config.json)}\n`);
     events.publish("agent.ready", {});
     announceReady(agent);
@@ -69,7 +73,7 @@ function announceReady({ parts }: Agent): void {
 
 function listenToSignals(agent: Agent, log: Log): void {
   const leave = (signal: NodeJS.Signals) => {
-    if (agent.parts.node.isLeaving) {
+    if (agent.isLeaving) {
       log.root.warn(`second ${signal}: exiting immediately`);
       void log.flush().then(() => process.exit(130));
       return;

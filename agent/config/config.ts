@@ -7,7 +7,13 @@ import type { HostPort } from "../../transport/addresses.ts";
 import type { Registration } from "../registrations/registration.ts";
 import type { ConfigSource } from "./load.ts";
 import type { OtlpSettings } from "./otlp.ts";
-import type { DataLoopChoice, Egress, LogLevel } from "./settings.ts";
+import type {
+  CaptureChoice,
+  DataLoopChoice,
+  Egress,
+  KubernetesRole,
+  LogLevel,
+} from "./settings.ts";
 
 export const CLUSTER_DEFAULT = "default";
 
@@ -45,6 +51,12 @@ export interface AgentConfig {
   readonly dnsForward: readonly HostPort[] | undefined;
   /** Block of virtual addresses; undefined: off. */
   readonly vip: AddressBlock | undefined;
+  readonly capture: CaptureChoice;
+  /** A name or a number; undefined: the default. */
+  readonly captureUser: string | undefined;
+  /** Undefined: the engine's usual one. */
+  readonly engineSocket: string | undefined;
+  readonly kubernetes: KubernetesRole;
   /** Of the applications on this host, as callers: it decides which routes apply to them. */
   readonly namespace: string;
   /** HOST:PORT of seeds, without duplicates, in the given order. */

@@ -185,6 +185,7 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
     dns: optional(merged, "dns", 15_053, dev),
     dnsForward: readForward(merged),
     vip: usableBlock(merged),
+    ...readCapture(merged),
     join: [...new Set(merged.all("join"))],
     namespace: merged.get("namespace") ?? DEFAULT_NAMESPACE,
     zone: merged.get("zone"),
@@ -214,6 +215,21 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
   return trust && { ...config, trust };
 }
 
+function readCapture(
+  merged: Merged,
+): Pick<AgentConfig, "capture" | "captureUser" | "engineSocket" | "kubernetes"> {
+  const capture = merged.get("capture") ?? "off";
+  const kubernetes = merged.get("kubernetes") ?? "off";
+  if (capture !== "off" && kubernetes !== "off") {
+    merged.problems.push(
+      `${merged.place("capture")} and ${merged.place("kubernetes")} exclude each other: the ` +
+        "agent of a node captures its pods by itself",
+    );
+  }
+  const [captureUser, engineSocket] = [merged.get("captureUser"), merged.get("engineSocket")];
+  return { capture, captureUser, engineSocket, kubernetes };
+}
+
 /** Undefined if the agent has no source of an identity. */
 function readTrust(
   merged: Merged,
@@ -222,7 +238,9 @@ function readTrust(
   const file = merged.get("identity");
   if (merged.get("dev") !== true) {
     const hasSource =
-      (file ?? config.invite) !== undefined || existsSync(join(config.dataDir, "key.json"));
+      config.kubernetes !== "off" ||
+      (file ?? config.invite) !== undefined ||
+      existsSync(join(config.dataDir, "key.json"));
     return hasSource ? { kind: "identity", file } : undefined;
   }
   for (const key of ["identity", "invite"] as const) {

@@ -73,7 +73,11 @@ function toggle(flag: string, summary: string, details: string): Setting<boolean
 const LOG_LEVELS = ["trace", "debug", "info", "warn", "error", "fatal"] as const;
 const EGRESS = ["allow", "deny"] as const;
 const DATA_LOOPS = ["auto", "net", "epoll"] as const;
+const CAPTURES = ["off", "host", "docker", "podman"] as const;
+const KUBERNETES_ROLES = ["off", "node", "bridge"] as const;
 
+export type CaptureChoice = (typeof CAPTURES)[number];
+export type KubernetesRole = (typeof KUBERNETES_ROLES)[number];
 export type LogLevel = (typeof LOG_LEVELS)[number];
 export type Egress = (typeof EGRESS)[number];
 export type DataLoopChoice = (typeof DATA_LOOPS)[number];
@@ -181,6 +185,35 @@ export const SETTINGS = {
     summary: "loopback addresses to assign to services, such as 127.77.0.0/16",
     details: "Applications can then dial services by name, without a proxy.",
     example: "127.77.0.0/16",
+    fallback: "off",
+  }),
+  capture: setting("capture", choice(CAPTURES), {
+    placeholder: CAPTURES.join("|"),
+    summary: "whose calls to take into the mesh without a proxy: this host's, or its containers'",
+    details: "Requires root on Linux, nftables and the optional package `koffi`.",
+    example: "podman",
+    fallback: "off",
+  }),
+  captureUser: setting("capture-user", SHORT_NAME, {
+    placeholder: "USER",
+    summary: "user, by name or number, as whom an agent runs that captures calls",
+    details:
+      "Only a small parent process remains root. The user becomes the owner of the data directory, " +
+      "and must be able to read the configuration and the identity.",
+    example: "grapevine",
+    derived: "grapevine if that user exists, else nobody",
+  }),
+  engineSocket: setting("engine-socket", FILE_PATH, {
+    placeholder: "PATH",
+    summary: "Unix socket of the container engine",
+    example: "/run/podman/podman.sock",
+    derived: "/var/run/docker.sock or /run/podman/podman.sock",
+  }),
+  kubernetes: setting("kubernetes", choice(KUBERNETES_ROLES), {
+    placeholder: KUBERNETES_ROLES.join("|"),
+    summary: "role of this agent in a Kubernetes cluster",
+    details: "The Helm chart sets it. Excludes `capture`.",
+    example: "node",
     fallback: "off",
   }),
   join: setting("join", SEED, {

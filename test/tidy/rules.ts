@@ -85,7 +85,7 @@ const SUBFOLDER_ORDER: Readonly<Record<string, string>> = {
     "inbound outbound < actors memory",
   agent:
     "actors registrations < config < client policies telemetry < identity < listeners < " +
-    "names threads < observe < audit < api < daemon < embedded",
+    "names threads < capture < kubernetes < observe < audit < api < daemon < embedded",
 };
 
 /** Undefined for a file at the top of its folder. */
