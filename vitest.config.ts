@@ -88,7 +88,7 @@ export default defineConfig({
         test: {
           name: "unit-isolated",
           include: ["test/**/*.test.ts"],
-          exclude: [QUICK, "test/{compatibility,integration,system}/**", ...SIMULATOR],
+          exclude: [QUICK, "test/{compatibility,integration,kubernetes,system}/**", ...SIMULATOR],
           pool: "threads",
           maxWorkers: 2,
           // Never reached on a quiet machine; a busy one must not fail what is only slow.
@@ -124,6 +124,20 @@ export default defineConfig({
           pool: "forks",
           testTimeout: 120_000,
           sequence: { groupOrder: 5 },
+        },
+      },
+      {
+        test: {
+          name: "kubernetes",
+          include: ["test/kubernetes/**/*.test.ts"],
+          // The files share one cluster.
+          globalSetup: "test/kubernetes/setup/main.ts",
+          pool: "forks",
+          maxWorkers: 1,
+          fileParallelism: false,
+          testTimeout: 400_000,
+          hookTimeout: 400_000,
+          sequence: { groupOrder: 9 },
         },
       },
       timed("system-timed", SLOW_TIMED, 7),

@@ -1,11 +1,18 @@
 /**
  * `npm run programs` installs the programs that tests need and that are missing, where apt-get and the
- * rights for it exist, and builds the one that Debian lacks. It never fails: tests leave out what they
+ * rights for it exist, takes Kubernetes from conda-forge, and builds Prometheus 3. It never fails: tests leave out what they
  * cannot run, and say so.
  */
 import { spawnSync } from "node:child_process";
 import { buildPrometheus } from "./build-prometheus.ts";
-import { findProgram, PROGRAMS, packagesOf } from "./programs.ts";
+import {
+  CONDA_PACKAGES,
+  CONDA_PREFIX,
+  type CondaProgram,
+  findProgram,
+  PROGRAMS,
+  packagesOf,
+} from "./programs.ts";
 
 const ENVIRONMENT = [
   "DEBIAN_FRONTEND=noninteractive",
@@ -28,5 +35,12 @@ if (packages.length > 0) {
   if (aptGet("update") && !aptGet(...install, ...packages)) {
     for (const name of packages) aptGet(...install, name);
   }
+}
+const fromConda = Object.keys(CONDA_PACKAGES) as CondaProgram[];
+if (process.platform === "linux" && fromConda.some((each) => findProgram(each) === undefined)) {
+  const specs = Object.values(CONDA_PACKAGES);
+  process.stdout.write(`Installing what the tests need, with micromamba: ${specs.join(" ")}\n`);
+  const create = ["create", "-qy", "-p", CONDA_PREFIX, "--override-channels", "-c", "conda-forge"];
+  spawnSync("micromamba", [...create, ...specs], { stdio: ["ignore", "ignore", "inherit"] });
 }
 if (findProgram("prometheus3") === undefined) buildPrometheus();

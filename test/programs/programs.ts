@@ -1,8 +1,9 @@
 /**
- * The programs that tests call and npm does not install, with their Debian packages. This is the only
+ * The programs that tests call and npm does not install, with their packages. This is the only
  * list: `npm run programs` installs from it, and tests ask it what they must leave out.
  */
 import { accessSync, constants, readdirSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -20,11 +21,31 @@ const PACKAGES = {
   "redis-cli": "redis-tools",
   mmdebstrap: "mmdebstrap",
   "systemd-nspawn": "systemd-container",
+  nft: "nftables",
+  openssl: "openssl",
+  busybox: "busybox-static",
+  containerd: "containerd",
+  crun: "crun",
+  podman: "podman",
+  "host-local": "containernetworking-plugins",
 } as const;
 export type PackagedProgram = keyof typeof PACKAGES;
 export const PROGRAMS = Object.keys(PACKAGES) as readonly PackagedProgram[];
+/** Debian lacks these, so they come from conda-forge. */
+export const CONDA_PACKAGES = {
+  "kube-apiserver": "kubernetes-server=1.34",
+  kubelet: "kubernetes-node=1.34",
+  kubectl: "kubernetes-client=1.34",
+  helm: "kubernetes-helm=4",
+  etcd: "etcd",
+  coredns: "coredns",
+} as const;
+export type CondaProgram = keyof typeof CONDA_PACKAGES;
+/** It lies outside the checkout, because it is large and `npm ci` would remove it. */
+export const CONDA_PREFIX = join(homedir(), ".cache/grapevine/kubernetes-1.34");
+export const CONDA_BIN = join(CONDA_PREFIX, "bin");
 /** Debian has no prometheus3; `npm run programs` builds it. */
-export type Program = PackagedProgram | "prometheus3";
+export type Program = PackagedProgram | CondaProgram | "prometheus3";
 /** The folder of the programs that are built. */
 export const BUILT = fileURLToPath(new URL("../../node_modules/.cache/programs", import.meta.url));
 
@@ -41,9 +62,11 @@ export const MISSED = "GRAPEVINE_TEST_MISSED_PROGRAMS";
 export function findProgram(program: Program): string | undefined {
   const path = (process.env["PATH"] ?? "").split(delimiter);
   const folders = [
+    ...(isFromConda(program) ? [CONDA_BIN] : []),
     ...path,
     "/usr/sbin",
     "/sbin",
+    "/usr/lib/cni",
     BUILT,
     ...(program === "postgres" ? postgresql() : []),
   ];
@@ -51,6 +74,10 @@ export function findProgram(program: Program): string | undefined {
   return names
     .flatMap((name) => folders.map((folder) => join(folder, name)))
     .find((file) => isExecutable(file));
+}
+
+export function isFromConda(program: Program): program is CondaProgram {
+  return Object.hasOwn(CONDA_PACKAGES, program);
 }
 
 /** For `skipIf`: whether one of the programs is missing. The summary of the run then names it. */

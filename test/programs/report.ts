@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import type { TestProject } from "vitest/node";
-import { MISSED, type Program, packagesOf } from "./programs.ts";
+import { isFromConda, MISSED, type Program, packagesOf } from "./programs.ts";
 
 /** Vitest calls it before the first test, and its result after the last one. */
 export function setup({ vitest }: TestProject): () => void {
@@ -15,7 +15,9 @@ export function setup({ vitest }: TestProject): () => void {
       const remedy =
         program === "prometheus3"
           ? "npm run programs, which needs Go"
-          : `apt-get install ${packagesOf([program]).join(" ")}`;
+          : isFromConda(program)
+            ? "npm run programs, which needs micromamba"
+            : `apt-get install ${packagesOf([program]).join(" ")}`;
       process.stdout.write(`NOT TESTED: ${program} is missing; install it with: ${remedy}\n`);
     }
     // A name pattern skips all other tests.
