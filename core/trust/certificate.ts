@@ -26,7 +26,7 @@ import { formatUtc } from "./utc.ts";
 /** The certificate is sent in the Noise handshake, before which a peer may send 32 KiB. */
 export const CERTIFICATE_BYTES_MAX = 20 * 1024;
 /** The maximum number of patterns for each right: a host may run a hundred workloads. */
-const CERTIFICATE_PATTERNS_MAX = 256;
+export const CERTIFICATE_PATTERNS_MAX = 256;
 /** What an authority signs itself stays within the limits of earlier releases. */
 export const ROOT_SIGNED_BYTES_MAX = 8 * 1024;
 export const CERTIFICATE_SERVICES_MAX = 64;

@@ -1,0 +1,32 @@
+import { expect, test, vi } from "vitest";
+import { Reconciler } from "../../../agent/kubernetes/reconciler.ts";
+
+test("requests during a run cause one more run", async () => {
+  let runs = 0;
+  const reconciler: Reconciler = new Reconciler(
+    async () => {
+      runs += 1;
+      if (runs === 1) for (let n = 0; n < 5; n += 1) reconciler.request();
+    },
+    expect.unreachable as () => void,
+  );
+  reconciler.request();
+  reconciler.request();
+  await vi.waitFor(() => expect(runs).toBe(2));
+  await reconciler.stop();
+  expect(runs).toBe(2);
+});
+
+test("a failed run is repeated, and reported once", async () => {
+  const errors: string[] = [];
+  let runs = 0;
+  const job = async () => {
+    runs += 1;
+    if (runs < 3) throw new Error("down");
+  };
+  const reconciler = new Reconciler(job, ({ message }) => errors.push(message));
+  reconciler.request();
+  await vi.waitFor(() => expect(runs).toBe(3), { timeout: 20_000 });
+  await reconciler.stop();
+  expect([errors, reconciler.problem]).toEqual([["down"], ""]);
+});

@@ -1,0 +1,13 @@
+import type { Labels, Pod, Service } from "../../../agent/kubernetes/objects.ts";
+
+export function podOf(name: string, account: string, labels: Labels = {}, day = 1): Pod {
+  const creationTimestamp = `2026-01-0${day}T00:00:00Z`;
+  return {
+    metadata: { name, namespace: "shop", uid: `uid-${name}`, labels, creationTimestamp },
+    spec: { serviceAccountName: account, nodeName: "n1" },
+  };
+}
+
+export function serviceOf(name: string, selector: Labels, namespace = "shop"): Service {
+  return { metadata: { name, namespace }, spec: { selector } };
+}
