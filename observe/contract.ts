@@ -46,6 +46,7 @@ export const RULES = [
   ...["silent_node", "dead_node", "suspect_node", "unreachable_node", "views_differ"],
   ...["certificate", "starved_node", "unready_node", "revoked_node"],
   ...["no_issuer", "renewal", "forging_node"],
+  ...["uncaptured", "platform"],
 ] as const;
 export type Rule = (typeof RULES)[number];
 

@@ -87,6 +87,20 @@ export interface TrustCondition {
   readonly forgers: readonly { readonly agent: string; readonly count: number }[];
 }
 
+/** A finding that an agent makes about its platform, or about a pod or a container whose calls it does not take. */
+export interface Concern {
+  readonly rule: "uncaptured" | "platform";
+  /** Identifies it in the whole mesh, such as the name of a pod. */
+  readonly subject: string;
+  readonly title: string;
+  readonly reason: string;
+  readonly remedy: string;
+  readonly isCritical: boolean;
+  readonly sinceMs: number;
+}
+
+export const CONCERNS_MAX = 50;
+
 /** The current condition of an agent. */
 export interface Condition {
   readonly wallMs: number;
@@ -115,6 +129,8 @@ export interface Condition {
   readonly waiting: readonly { readonly agent: string; readonly count: number }[];
   /** Those with durable types, or in trouble. Absent from reports of earlier releases. */
   readonly actorHosts?: readonly HostCondition[];
+  /** Absent from reports of earlier releases. */
+  readonly concerns?: readonly Concern[];
   /** Actors that are active here. */
   readonly activations: readonly {
     readonly service: string;
@@ -257,6 +273,15 @@ const actorHost = row<HostCondition>({
   storeError: or(text, ""),
   storeFailingMs: or(count, 0),
 });
+const concern = row<Concern>({
+  rule: or(oneOf("uncaptured", "platform"), "platform"),
+  subject: text,
+  title: text,
+  reason: or(text, ""),
+  remedy: or(text, ""),
+  isCritical: (value) => value === true,
+  sinceMs: or(count, 0),
+});
 const flow = row<NumberedFlow>({
   id: count,
   from: text,
@@ -301,6 +326,7 @@ const readReport = row<AgentReport>({
   waiting: or(listOf(waiting, ROWS_MAX), []),
   activations: or(listOf(activations, ROWS_MAX), []),
   actorHosts: or(listOf(actorHost, ROWS_MAX), []),
+  concerns: or(listOf(concern, CONCERNS_MAX), []),
   flows: listOf(flow, Number.POSITIVE_INFINITY),
   hasMoreFlows: (value) => value === true,
   events: or(listOf(event, EVENTS_MAX), []),

@@ -5,6 +5,7 @@
  */
 import { actorFindings, isExplainedByStore } from "./actor-rules.ts";
 import { blameChange } from "./change-rules.ts";
+import { concernFindings } from "./concern-rules.ts";
 import type { Finding, Level, Rule, Verdict } from "./contract.ts";
 import { blameDrill, drillFindings } from "./drill-rules.ts";
 import type { Facts } from "./facts.ts";
@@ -25,7 +26,7 @@ const HEADLINES: Readonly<Record<Level, string>> = {
 };
 const RULES = [
   ...[serviceFindings, instanceFindings, nodeFindings, trustFindings],
-  ...[reachFindings, refusalFindings, drillFindings, actorFindings],
+  ...[reachFindings, refusalFindings, drillFindings, actorFindings, concernFindings],
 ];
 
 /** Every finding on its own, the most urgent first. The verdict combines those that are alike. */
@@ -86,6 +87,7 @@ const TOGETHER: Readonly<Partial<Record<Rule, string>>> = {
   no_instance: "services have no healthy instance",
   service_errors: "services fail",
   unknown_service: "called services are not offered by any agent",
+  uncaptured: "pods or containers are not captured",
 };
 
 function combine(findings: readonly Finding[]): Finding[] {
@@ -97,16 +99,19 @@ function combine(findings: readonly Finding[]): Finding[] {
     const subjects = alike.map(({ node, service, id }) => {
       // The id of a finding is its rule, a space, and its subject.
       const subject = id.slice(id.indexOf(" ") + 1);
+      if (rule === "uncaptured") return subject;
       if (service === null || subject === service) return node ?? shortService(subject);
       return instanceName(service, subject.slice(service.length + 1));
     });
+    const cause =
+      rule === "uncaptured" ? `${subjects[0]}: ${first.reason}` : "They may share a cause.";
     return [
       {
         ...first,
         id: `${rule} together`,
         title: `${alike.length} ${together}`,
         brief: `${alike.length} ${together}`,
-        reason: `${listNames(subjects, NAMED_MAX)}. They may share a cause.`,
+        reason: `${listNames(subjects, NAMED_MAX)}. ${cause}`,
         remedy: first.remedy.startsWith("On ")
           ? first.remedy
           : `For ${subjects[0]}: ${first.remedy}`,

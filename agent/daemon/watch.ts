@@ -5,13 +5,13 @@ import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
 import { isReported } from "../../observe/changes.ts";
-import type { ReportedEvent } from "../../observe/report.ts";
+import type { Condition, ReportedEvent } from "../../observe/report.ts";
 import type { Auditor } from "../audit/auditor.ts";
 import { ActorHosts } from "../observe/actor-hosts.ts";
 import type { Asker } from "../observe/ask.ts";
 import { CallerSearch } from "../observe/caller-search.ts";
 import { MeshWatch } from "../observe/mesh-watch.ts";
-import { ownCondition } from "../observe/own-condition.ts";
+import { type ConditionSources, ownCondition } from "../observe/own-condition.ts";
 import { policiesInForce } from "../observe/policies.ts";
 import { ProfileSearch } from "../observe/profile-search.ts";
 import { RequestSearch } from "../observe/request-search.ts";
@@ -79,7 +79,7 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
       journal.versions.answer(fields) ??
       auditor.answer(peer, fields) ??
       observation.spread?.answer(fields),
-    condition: () => ({ ...ownCondition(sources), egress: parts.config.egress }),
+    condition: () => conditionOf(sources, parts),
     violations: watchRequirements(parts, node),
     eventsAfter: (seq) => reportedAfter(events, seq),
     validityOf: certificateOf,
@@ -99,6 +99,11 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
       }),
   });
   return { watch, requests, callers, profiles, actorHosts, journal, auditor };
+}
+
+function conditionOf(sources: ConditionSources, { config, observation }: EarlyParts): Condition {
+  const concerns = observation.currentConcerns();
+  return { ...ownCondition(sources), egress: config.egress, concerns };
 }
 
 function reportedAfter(events: EventBus, seq: number): ReportedEvent[] {

@@ -4,6 +4,7 @@ import { HTTP_CALL_LISTENER } from "../../core/record.ts";
 import type { Recorded } from "../../core/records.ts";
 import type { MeshView } from "../../core/view.ts";
 import { History } from "../../observe/history.ts";
+import { CONCERNS_MAX, type Concern } from "../../observe/report.ts";
 import { Roster } from "../../observe/roster.ts";
 import type { SystemClock } from "../../transport/clock.ts";
 import type { AgentConfig } from "../config/config.ts";
@@ -31,6 +32,8 @@ export class Observation {
   readonly history = new History();
   readonly roster = new Roster();
   readonly delays = new RecentDelays();
+  /** Each is asked whenever the agent reports its condition. */
+  readonly concerns = new Set<() => readonly Concern[]>();
   readonly traffic: Traffic;
   readonly served: ServedRequests;
   readonly accessLog: AccessLog;
@@ -57,6 +60,13 @@ export class Observation {
       () => clock.now(),
     );
     this.traffic = new Traffic(this.history, hasProc ? owners : undefined, clock, onAttributed);
+  }
+
+  /** The critical ones come first, because a report has room for only so many. */
+  currentConcerns(): readonly Concern[] {
+    const all = [...this.concerns].flatMap((concernsOf) => concernsOf());
+    all.sort((one, other) => Number(other.isCritical) - Number(one.isCritical));
+    return all.slice(0, CONCERNS_MAX);
   }
 }
 

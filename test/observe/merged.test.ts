@@ -34,6 +34,7 @@ const CONDITION: Condition = {
   unreached: [{ address: "10.0.0.1:7947", from: "b", why: "no answer", remedy: "open the port" }],
   breakers: [{ service: "default/web", instance: "web-c", state: "open" }],
   waiting: [{ agent: "c", count: 2 }],
+  concerns: [],
   actorHosts: [
     {
       service: "default/actor--cart",
