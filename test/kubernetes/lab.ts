@@ -150,9 +150,19 @@ export class Lab {
   ): ChildProcess {
     const first = this.#firstProcess();
     if (first === undefined) throw new Error(`no lab runs in ${this.folder}`);
-    const enter = ["-n", "-m", "-u", `--wd=${process.cwd()}`];
+    const enter = ["-n", "-m", "-u"];
     const inner = host === "lab" ? [] : ["nsenter", "-t", this.pidOf(host), ...enter];
-    const args = ["-t", `${first}`, "-p", ...enter, ...inner, ...command];
+    const args = [
+      "-t",
+      `${first}`,
+      "-p",
+      ...enter,
+      ...inner,
+      "env",
+      "-C",
+      process.cwd(),
+      ...command,
+    ];
     return spawn("nsenter", args, { env: { ...this.#environment(), ...env }, stdio });
   }
 

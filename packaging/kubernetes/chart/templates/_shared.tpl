@@ -1,0 +1,56 @@
+{{- define "grapevine.image" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- end }}
+
+{{- define "grapevine.pullSecrets" -}}
+imagePullSecrets: [{{ range .Values.image.pullSecrets }}{ name: {{ quote . }} }, {{ end }}]
+{{- end }}
+
+{{- define "grapevine.labels" -}}
+{ app.kubernetes.io/name: grapevine, app.kubernetes.io/component: {{ . }} }
+{{- end }}
+
+{{- define "grapevine.unprivileged" -}}
+securityContext:
+  runAsUser: 10001
+  runAsGroup: 10001
+  runAsNonRoot: true
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+  seccompProfile: { type: RuntimeDefault }
+{{- end }}
+
+{{- define "grapevine.adminHost" -}}
+{{ ternary "[::]" "127.0.0.1" .Values.exposeAdmin }}
+{{- end }}
+
+{{- define "grapevine.env" -}}
+- { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+- { name: NODE_IP, valueFrom: { fieldRef: { fieldPath: status.hostIP } } }
+- { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+- { name: POD_NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+- { name: GRAPEVINE_CLUSTER, value: {{ quote .Values.mesh }} }
+- { name: GRAPEVINE_KUBERNETES_CLUSTER, value: {{ quote .Values.clusterName }} }
+- { name: GRAPEVINE_REGION, value: {{ quote .Values.region }} }
+- { name: GRAPEVINE_LOG_LEVEL, value: {{ quote .Values.logLevel }} }
+- { name: GRAPEVINE_HTTP_PROXY, value: "off" }
+- { name: GRAPEVINE_DNS, value: "off" }
+- { name: GRAPEVINE_VIP, value: "off" }
+{{- range $name, $value := .Values.env }}
+- { name: {{ quote $name }}, value: {{ quote $value }} }
+{{- end }}
+{{- end }}
+
+{{/* Takes the context, the name of an account, and "Role" or "ClusterRole". */}}
+{{- define "grapevine.binding" -}}
+{{- $namespace := (index . 0).Release.Namespace }}
+{{- $name := index . 1 }}
+{{- $kind := index . 2 -}}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: {{ $kind }}Binding
+metadata: { name: {{ $name }}{{ if eq $kind "Role" }}, namespace: {{ $namespace }}{{ end }} }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: {{ $kind }}, name: {{ $name }} }
+subjects: [{ kind: ServiceAccount, name: {{ $name }}, namespace: {{ $namespace }} }]
+{{- end }}
