@@ -4,6 +4,7 @@
  * immediately.
  */
 import { flushCompileCache } from "node:module";
+import { parentLink } from "../transport/capture/parent-link.ts";
 import type { AgentConfig } from "./config/config.ts";
 import { Agent } from "./daemon/agent.ts";
 import { openPlatform } from "./daemon/open-platform.ts";
@@ -72,23 +73,33 @@ function announceReady({ parts }: Agent): void {
 }
 
 function listenToSignals(agent: Agent, log: Log): void {
-  const leave = (signal: NodeJS.Signals) => {
-    if (agent.isLeaving) {
+  const parent = parentLink();
+  const leave = (signal: NodeJS.Signals, isSecond: boolean) => {
+    if (isSecond) {
       log.root.warn(`second ${signal}: exiting immediately`);
       void log.flush().then(() => process.exit(130));
       return;
     }
-    log.root.info(`${signal}: leaving`);
+    if (!agent.isLeaving) log.root.info(`${signal}: leaving`);
     void agent.leave();
   };
-  process.on("SIGTERM", leave);
-  process.on("SIGINT", leave);
-  process.on("SIGHUP", () => {
+  const onHangUp = () => {
     reload(agent.parts).then(
       ({ changed, ignored }) => log.root.info({ changed, ignored }, "reloaded the configuration"),
       (error: unknown) =>
         log.root.error(`cannot reload the configuration: ${(error as Error).message}`),
     );
+  };
+  // A service manager may signal both the agent and its parent, so only the parent's signals are counted.
+  for (const signal of ["SIGTERM", "SIGINT"] as const) {
+    process.on(signal, () => leave(signal, parent === undefined && agent.isLeaving));
+  }
+  process.on("SIGHUP", onHangUp);
+  let passedOn = 0;
+  parent?.onSignal((signal) => {
+    if (signal === "SIGHUP") return onHangUp();
+    passedOn += 1;
+    leave(signal, passedOn > 1);
   });
 }
 

@@ -111,6 +111,16 @@ export interface ServiceView {
   readonly declaredPorts?: readonly number[];
 }
 
+/** What a port speaks: the first instance that offers it decides, else the service. */
+export function protocolAt(
+  service: ServiceView | undefined,
+  port: number,
+): ServiceProtocol | undefined {
+  if (service === undefined) return undefined;
+  for (const { ports, protocol } of service.instances) if (ports.includes(port)) return protocol;
+  return service.protocol;
+}
+
 /** Marks the hosts of an actor type that has methods for HTTP. */
 export const ACTOR_HTTP_TAG = "http";
 export const ACTOR_HTTP_PORT = 80;

@@ -8,7 +8,7 @@ type Value = number | bigint | string;
 
 /** The part of koffi used here. Its own types would be missing where the package is. */
 export interface Koffi {
-  load(path: null): {
+  load(path: string | null): {
     func(name: string, result: string, parameters: string[]): (...given: Value[]) => number;
   };
   address(bytes: ArrayBufferView): bigint;

@@ -15,6 +15,7 @@ import type { Auditor } from "../audit/auditor.ts";
 import type { RecordEntry } from "../audit/entry.ts";
 import type { Report } from "../audit/report.ts";
 import type { UsageQuestion } from "../audit/usage-search.ts";
+import type { CaptureReport } from "../capture/wanted.ts";
 import type { IdentityAdministration, TrustStatus } from "../identity/administration.ts";
 import type { WorkloadAccounts } from "../identity/workloads.ts";
 import type { Forward } from "../listeners/service-listener.ts";
@@ -157,6 +158,7 @@ export interface LocalNode {
 
   readonly identity: Pick<IdentityAdministration, "request" | "export" | "install">;
   readonly workloads: WorkloadAccounts;
+  capture(): CaptureReport;
   /** Who has called the services of a namespace, on all agents. */
   readonly callers: Pick<CallerSearch, "list">;
   readonly profiles: Pick<ProfileSearch, "collect">;

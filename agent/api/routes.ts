@@ -7,6 +7,7 @@ import { parseHostPort } from "../../transport/addresses.ts";
 import { closest } from "../registrations/closest.ts";
 import { notALabel, readRegistration } from "../registrations/schema.ts";
 import { AUDIT_ROUTES } from "./audit-routes.ts";
+import { CAPTURE_ROUTES } from "./capture-routes.ts";
 import { FORWARD_ROUTES } from "./forward-routes.ts";
 import { IDENTITY_ROUTES } from "./identity-routes.ts";
 import { MAINTENANCE_ROUTES } from "./maintenance-routes.ts";
@@ -55,6 +56,7 @@ const ROUTES: readonly Route[] = [
   ...FORWARD_ROUTES,
   ...MAINTENANCE_ROUTES,
   ...WORKLOAD_ROUTES,
+  ...CAPTURE_ROUTES,
   ...IDENTITY_ROUTES,
   ...POLICY_ROUTES,
   ...MESH_ROUTES,

@@ -80,7 +80,7 @@ export interface LocalInstanceShape {
   readonly weight: number;
   readonly tags: Readonly<Record<string, string>>;
   readonly health: InstanceView["health"];
-  readonly origin: "api" | "config";
+  readonly origin: "api" | "config" | "platform";
   readonly ageMs: number;
   readonly leaseMs?: number;
   readonly check?: CheckShape;

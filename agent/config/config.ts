@@ -100,3 +100,11 @@ export interface AgentConfig {
   /** The source of the configuration: `loadConfig(config.source)` reloads it. */
   readonly source: ConfigSource;
 }
+
+/** Whether the agent captures calls, and thus runs under a privileged parent. */
+export function needsParent({
+  capture,
+  kubernetes,
+}: Pick<AgentConfig, "capture" | "kubernetes">): boolean {
+  return capture !== "off" || kubernetes === "node";
+}

@@ -27,6 +27,7 @@ export function createLocalNode(agent: Agent): LocalNode {
     identity: agent.certificates.administration,
     ...oversightOf(parts),
     workloads: parts.workloads,
+    capture: () => parts.captureReport(),
     callers: parts.callers,
     profiles: parts.profiles,
     events: parts.events,

@@ -53,6 +53,7 @@ export function observeNode(
       viewEvents.onView(view, former);
       meshCache.onView(view, Date.now());
       roster.onView(view, former, Date.now());
+      for (const onChange of parts.changes) onChange();
       for (const follower of [ports().forwards, ports().names]) {
         follower
           .onView(view)
@@ -96,13 +97,14 @@ export function observeNode(
 }
 
 function observePolicies(
-  { state }: EarlyParts,
+  { state, changes }: EarlyParts,
   access: AccessObserver,
   late: () => LateParts,
 ): Pick<NodeListener, "onPolicies" | "onPolicy" | "onAccess"> {
   return {
     onPolicies: () => {
       void late().gateways.update();
+      for (const onChange of changes) onChange();
       late().journal.onPolicies();
       late().auditor.usage.settle();
     },

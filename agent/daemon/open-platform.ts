@@ -1,5 +1,4 @@
 /** Chooses the platform of an agent. Its code is loaded only where it is used. */
-import { GrapevineError } from "../../core/errors.ts";
 import type { AgentConfig } from "../config/config.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Agent } from "./agent.ts";
@@ -18,5 +17,6 @@ export async function openPlatform(
     return await openKubernetesBridge(config, log);
   }
   if (config.capture === "off") return undefined;
-  throw new GrapevineError("config_invalid", "this build does not support --capture");
+  const { openCapturePlatform } = await import("./capture-platform.ts");
+  return openCapturePlatform(config);
 }

@@ -19,7 +19,9 @@ import { checkDataDir, dataDirHolder } from "../../transport/storage/data-dir.ts
 import { checkFolder } from "../../transport/storage/make-folder.ts";
 import type { NodeStatus } from "../api/node.ts";
 import { refuseIfServed } from "../api/socket-file.ts";
-import type { AgentConfig, ListenAddress } from "../config/config.ts";
+import { checkParentPrivileges } from "../capture/privileges.ts";
+import { findUser } from "../capture/user.ts";
+import { type AgentConfig, type ListenAddress, needsParent } from "../config/config.ts";
 import { checkInvite } from "../identity/enrol.ts";
 import { establishTrust, openHost, type Trust } from "../identity/trust.ts";
 import { listenAt } from "../listeners/listen.ts";
@@ -49,6 +51,10 @@ export async function checkBeforeStart(
       problems.push(firstLine((error as Error).message));
     }
   };
+  if (needsParent(config)) {
+    await noting(() => checkParentPrivileges(config));
+    await noting(() => findUser(config.captureUser));
+  }
   // If the agent with this configuration is running, its directory, socket and ports are in use.
   const isRunning = answering !== undefined && dataDirHolder(config.dataDir) === answering.pid;
   const held = isRunning ? Object.values(answering.addresses) : [];

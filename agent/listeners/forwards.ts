@@ -11,7 +11,12 @@ import { parseHostPort } from "../../transport/addresses.ts";
 import type { AgentState } from "../../transport/storage/contract.ts";
 import { Retry } from "../retry.ts";
 import { Sequencer } from "../sequencer.ts";
-import type { Forward, OpenServiceListener, ServiceListener } from "./service-listener.ts";
+import {
+  type Forward,
+  forwardProtocol,
+  type OpenServiceListener,
+  type ServiceListener,
+} from "./service-listener.ts";
 
 export interface ForwardsOptions {
   readonly openListener: OpenServiceListener;
@@ -56,7 +61,8 @@ export class Forwards {
       for (const { key, document } of this.#options.state.forwards()) {
         if (this.#isClosed || this.#open.has(key)) continue;
         const { service, port, protocol: stored } = document as StoredForward;
-        const protocol = this.#options.view().services.get(service)?.protocol ?? stored;
+        const protocol =
+          forwardProtocol({ service, port: port ?? undefined }, this.#options.view()) ?? stored;
         try {
           await this.#listen({ service, port: port ?? undefined, listen: key }, protocol);
         } catch (error) {
@@ -105,7 +111,7 @@ export class Forwards {
         `${forward.listen} is already forwarded to ${known.service}; remove that forward first`,
       );
     }
-    const protocol = this.#options.view().services.get(forward.service)?.protocol ?? "http";
+    const protocol = forwardProtocol(forward, this.#options.view()) ?? "http";
     const opened = await this.#listen(forward, protocol);
     try {
       await this.#keep(opened, protocol);
@@ -148,7 +154,7 @@ export class Forwards {
 
   async #follow(view: MeshView): Promise<void> {
     for (const open of [...this.#open.values()]) {
-      const protocol = view.services.get(open.forward.service)?.protocol ?? open.protocol;
+      const protocol = forwardProtocol(open.forward, view) ?? open.protocol;
       if (protocol !== open.protocol) await this.#replace(open, protocol);
     }
   }

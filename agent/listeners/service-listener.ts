@@ -6,7 +6,7 @@
 import type { MeshTarget } from "../../core/names.ts";
 import type { Requests } from "../../core/router/requests.ts";
 import type { ServiceKey, ServiceProtocol } from "../../core/types.ts";
-import type { MeshView } from "../../core/view.ts";
+import { type MeshView, protocolAt } from "../../core/view.ts";
 import type { DataPolicies } from "../../policies/privacy/data-policies.ts";
 import { type HostPort, isLoopback } from "../../transport/addresses.ts";
 import {
@@ -17,6 +17,8 @@ import {
   type ListenerEvent,
 } from "../../transport/http/listener.ts";
 import type { AcceptedSocket } from "../../transport/loop/bare-socket.ts";
+import { type CapturedPort, openCapturedListener } from "./captured-listener.ts";
+import type { CapturedTargets } from "./captured-targets.ts";
 import type { GatewayListeners } from "./gateway-listeners.ts";
 
 /** A local port that leads to a service, kept by the agent until removed. */
@@ -41,6 +43,14 @@ function forwardPort(forward: Pick<Forward, "service" | "port">, view: MeshView)
   return ports.length === 0 || ports.includes(80) ? 80 : Math.min(...ports);
 }
 
+/** What the port of a forward speaks; undefined if its service is not known. */
+export function forwardProtocol(
+  forward: Pick<Forward, "service" | "port">,
+  view: MeshView,
+): ServiceProtocol | undefined {
+  return protocolAt(view.services.get(forward.service), forwardPort(forward, view));
+}
+
 /** Options shared by all such listeners of an agent. */
 export interface ServiceFront extends Pick<HttpListenerOptions, "allowedHosts" | "trustedProxies"> {
   readonly requests: Requests;
@@ -57,6 +67,7 @@ export interface ServiceFront extends Pick<HttpListenerOptions, "allowedHosts" |
   /** Whether other threads listen at the same addresses. */
   readonly isShared?: boolean;
   readonly gateways: GatewayListeners;
+  readonly captured: CapturedTargets;
 }
 
 export interface ServicePort extends MeshTarget {
@@ -67,8 +78,11 @@ export interface ServicePort extends MeshTarget {
   readonly isGuest?: boolean;
 }
 
-/** What a port leads to: a service, or the routes of the Gateway port with this key. */
-export type ListenerTarget = ServicePort | { readonly gateway: string };
+/** What a port leads to: a service, the routes of the Gateway port with this key, or whatever was dialled. */
+export type ListenerTarget =
+  | ServicePort
+  | { readonly gateway: string }
+  | { readonly captured: CapturedPort };
 
 /** An open port, in one thread or several. */
 export type ServiceListener = Omit<Listener, "connections">;
@@ -87,10 +101,11 @@ export function openListener(
   name: string,
   target?: ListenerTarget,
 ): Promise<ServiceListener> {
-  const { userOf, proxyDescriptor: descriptor, view, gateways, ...common } = front;
+  const { userOf, proxyDescriptor: descriptor, view, gateways, captured, ...common } = front;
   const options = { ...common, ...address, name };
   if (target === undefined) {
-    const protocolOf = (service: ServiceKey) => view().services.get(service)?.protocol;
+    const protocolOf = (service: ServiceKey, port: number) =>
+      protocolAt(view().services.get(service), port);
     return createHttpListener({
       ...options,
       mode: { kind: "proxy" },
@@ -100,6 +115,7 @@ export function openListener(
     });
   }
   if ("gateway" in target) return gateways.listen(target.gateway, options);
+  if ("captured" in target) return openCapturedListener(options, target.captured, captured, view);
   const { service, instance, protocol, isGuest = false } = target;
   const mode = {
     kind: "service",

@@ -17,7 +17,7 @@ import { runCheck } from "./checks/run-check.ts";
 import { Leases } from "./leases.ts";
 import type { LocalTarget, RegisteredPort, Registration } from "./registration.ts";
 import { defaultInstanceId } from "./registration.ts";
-import type { RegisteredInstance, Row, ServedInstance } from "./row.ts";
+import type { Origin, RegisteredInstance, Row, ServedInstance } from "./row.ts";
 import { createRow, describeRow, hasSameCheck, isSameRow, keyOf } from "./row.ts";
 import type { RegistrationStore } from "./store.ts";
 import { guardOf, readStored, writeStored } from "./stored.ts";
@@ -123,9 +123,7 @@ export class Registrations {
     this.#capacity.claim(row, this.#rows);
     return await this.#sequencer.run(row.key, async () => {
       try {
-        if (this.#rows.get(row.key)?.origin === "config") {
-          throw new GrapevineError("conflict", declaredInConfig(row.key, "change"));
-        }
+        refuseUnlessFromApi(this.#rows.get(row.key), "change");
         await this.#write(row);
         const created = this.#apply(row);
         this.#options.onEvent?.({ type: created ? "registered" : "updated", key: row.key });
@@ -142,9 +140,7 @@ export class Registrations {
     const key = `${service}/${id}`;
     return await this.#sequencer.run(key, async () => {
       const row = this.#find(service, id);
-      if (row.origin === "config") {
-        throw new GrapevineError("conflict", declaredInConfig(key, "remove"));
-      }
+      refuseUnlessFromApi(row, "remove");
       const instance = this.#describe(row);
       await this.#options.store.delete(key);
       this.#drop(row);
@@ -190,6 +186,54 @@ export class Registrations {
       ),
     );
     await this.#publish();
+  }
+
+  /**
+   * Replaces the instances of containers or pods, which are not stored. Resolves once they are published, with
+   * those that are refused and why; the others are not affected.
+   */
+  async offer(offered: readonly Registration[]): Promise<Map<Registration, string>> {
+    const rows = new Map<Registration, Row>();
+    for (const each of offered) {
+      const id = each.id ?? defaultInstanceId(this.#options.agentName, each.ports);
+      rows.set(each, this.#row(each, id, "platform"));
+    }
+    const keys = new Set([...rows.values()].map(({ key }) => key));
+    const gone = [...this.#rows.values()].filter(
+      (row) => row.origin === "platform" && !keys.has(row.key),
+    );
+    for (const row of gone) {
+      this.#drop(row);
+      this.#options.onEvent?.({ type: "deregistered", key: row.key });
+    }
+    const refused = new Map<Registration, string>();
+    let isChanged = gone.length > 0;
+    for (const [registration, row] of rows) {
+      try {
+        if (!keys.delete(row.key))
+          throw new GrapevineError("conflict", `${row.key} is offered twice`);
+        if (this.#take(row)) isChanged = true;
+      } catch (error) {
+        if (!(error instanceof GrapevineError)) throw error;
+        refused.set(registration, error.message);
+      }
+    }
+    await (isChanged ? this.#publish() : this.#published);
+    return refused;
+  }
+
+  /** False if nothing changes. Throws `conflict` or `too_large`. */
+  #take(row: Row): boolean {
+    const earlier = this.#rows.get(row.key);
+    if (earlier !== undefined && isSameRow(earlier, row)) return false;
+    if (earlier !== undefined && earlier.origin !== "platform") {
+      throw new GrapevineError("conflict", `${row.key} is registered with this agent already`);
+    }
+    this.#capacity.claim(row, this.#rows);
+    this.#capacity.release(row.key);
+    const created = this.#apply(row);
+    this.#options.onEvent?.({ type: created ? "registered" : "updated", key: row.key });
+    return true;
   }
 
   /**
@@ -296,7 +340,7 @@ export class Registrations {
   }
 
   /** Throws `forbidden` for a target that is not allowed over the local API. */
-  #row(given: Registration, id: string, origin: "api" | "config", limit = limitPorts): Row {
+  #row(given: Registration, id: string, origin: Origin, limit = limitPorts): Row {
     const { targetLimits } = this.#options;
     const isLimited = origin === "api" && targetLimits !== undefined;
     const ports = isLimited ? limit(given.ports, targetLimits) : given.ports;
@@ -426,6 +470,11 @@ export class Registrations {
   }
 }
 
-function declaredInConfig(key: string, verb: string): string {
-  return `${key} is declared in the agent's configuration; ${verb} it there, then reload`;
+function refuseUnlessFromApi(row: Row | undefined, verb: string): void {
+  if (row === undefined || row.origin === "api") return;
+  const message =
+    row.origin === "config"
+      ? `${row.key} is declared in the agent's configuration; ${verb} it there, then reload`
+      : `${row.key} is a container or a pod; ${verb} that instead`;
+  throw new GrapevineError("conflict", message);
 }

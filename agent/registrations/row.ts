@@ -11,6 +11,9 @@ import type { CheckStatus } from "./checks/check-state.ts";
 import type { CheckSpec, RegisteredPort, Registration } from "./registration.ts";
 import { describeAddress } from "./registration.ts";
 
+/** "platform": a container or a pod. */
+export type Origin = "api" | "config" | "platform";
+
 export interface RegisteredInstance {
   readonly namespace: string;
   readonly name: string;
@@ -21,7 +24,7 @@ export interface RegisteredInstance {
   readonly ports: readonly RegisteredPort[];
   readonly check: CheckSpec | undefined;
   readonly leaseMs: number | undefined;
-  readonly origin: "api" | "config";
+  readonly origin: Origin;
   readonly health: InstanceHealth;
   /** The latest result of the check; undefined without a check. */
   readonly checkStatus: CheckStatus | undefined;
@@ -46,7 +49,7 @@ export interface Row {
   readonly entry: InstanceEntry;
   readonly entryBytes: number;
   readonly shard: number;
-  readonly origin: "api" | "config";
+  readonly origin: Origin;
   readonly since: Millis;
   readonly served: ServedInstance;
 }
@@ -54,7 +57,7 @@ export interface Row {
 export function createRow(
   registration: Registration,
   id: string,
-  origin: "api" | "config",
+  origin: Origin,
   since: Millis,
 ): Row {
   const { namespace, name, protocol, version, weight, tags, ports } = registration;

@@ -19,6 +19,7 @@ import type { RunningLinkTransport } from "../../transport/link/link-transport.t
 import { flushAtTurnEnd } from "../../transport/loop/turn-end.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { Workloads } from "../identity/workloads.ts";
+import { CapturedTargets } from "../listeners/captured-targets.ts";
 import { GatewayListeners } from "../listeners/gateway-listeners.ts";
 import {
   openListener,
@@ -62,6 +63,7 @@ export interface DataThreadOptions {
 export class DataThread {
   readonly #options: DataThreadOptions;
   readonly #instances = new LocalInstances();
+  readonly #captured = new CapturedTargets();
   readonly #outbox: Outbox;
   readonly #calls: ForwardedCalls;
   readonly #node: DataNode<LocalInstance>;
@@ -146,6 +148,10 @@ export class DataThread {
         this.#node.certificate = trust.certificate;
         links.recheck();
         void this.#gateways.update(this.#policies, trust.certificate);
+        return;
+      case "captureTargets":
+      case "captureNames":
+        this.#captured.learn(message);
         return;
       case "egress":
         this.#egress = message.egress;
@@ -239,6 +245,7 @@ export class DataThread {
       view: () => this.#view,
       userOf: (authorization) => this.#workloads.identify(authorization),
       gateways: this.#gateways,
+      captured: this.#captured,
       isShared: this.#options.setup.isShared,
       allowedHosts: this.#options.setup.allowedHosts,
       trustedProxies: this.#options.setup.trustedProxies,

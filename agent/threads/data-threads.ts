@@ -188,8 +188,9 @@ export class DataThreads implements DataPlane {
   ): Promise<ServiceListener> {
     const descriptor = target === undefined ? inheritedProxy(process.env, process.pid) : undefined;
     const isGuest = target !== undefined && "service" in target && target.isGuest === true;
+    const isCaptured = target !== undefined && "captured" in target;
     const reserved =
-      descriptor !== undefined || isGuest
+      descriptor !== undefined || isGuest || isCaptured
         ? heldElsewhere(host, port)
         : await reservePort(host, port).catch((error: Error) => {
             throw listenFailure(host, port, error);

@@ -14,6 +14,7 @@ import type { ListenerEvent } from "../../transport/http/listener.ts";
 import type { LinkTransportEvent } from "../../transport/link/link-transport.ts";
 import type { DataLoop } from "../../transport/loop/data-loop.ts";
 import type { AgentConfig } from "../config/config.ts";
+import type { CaptureUpdate } from "../listeners/captured-targets.ts";
 import type { ListenerTarget } from "../listeners/service-listener.ts";
 import type { RegisteredPort } from "../registrations/registration.ts";
 import type { PackedRows } from "./packed-rows.ts";
@@ -84,6 +85,7 @@ export type ThreadUpdate =
   | { readonly kind: "policies"; readonly change: PolicyChange }
   | { readonly kind: "instances"; readonly instances: readonly InstanceData[] }
   | { readonly kind: "trust"; readonly trust: TrustData }
+  | CaptureUpdate
   | { readonly kind: "egress"; readonly egress: AgentConfig["egress"] }
   | { readonly kind: "network"; readonly state: NetworkState }
   /** The passwords of the workloads of this host. */

@@ -11,7 +11,16 @@ import { changesBetween, emptyView } from "./view-changes.ts";
 /** Messages that replace all earlier ones of their kind. */
 export type WholeUpdate = Extract<
   ThreadUpdate,
-  { kind: "instances" | "trust" | "egress" | "network" | "workloads" }
+  {
+    kind:
+      | "instances"
+      | "trust"
+      | "egress"
+      | "network"
+      | "workloads"
+      | "captureTargets"
+      | "captureNames";
+  }
 >;
 
 export class ThreadUpdates {

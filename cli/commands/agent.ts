@@ -1,13 +1,14 @@
 /** `grapevine agent`: loads the configuration and runs the daemon. */
 import type { NodeStatus } from "../../agent/api/node.ts";
 import { AgentClient } from "../../agent/client/agent-client.ts";
-import type { AgentConfig } from "../../agent/config/config.ts";
+import { type AgentConfig, needsParent } from "../../agent/config/config.ts";
 import { FILE_PATH } from "../../agent/config/formats.ts";
 import type { InvalidConfig } from "../../agent/config/load.ts";
 import { hostFacts } from "../../agent/config/paths.ts";
 import { SETTING_KEYS, SETTINGS, variableOf } from "../../agent/config/settings.ts";
 import type { Preflight } from "../../agent/daemon/preflight.ts";
 import { GrapevineError } from "../../core/errors.ts";
+import { parentLink } from "../../transport/capture/parent-link.ts";
 import type { Call, Command, Flag } from "../command.ts";
 import { print } from "../output.ts";
 import { printable } from "../text-table.ts";
@@ -70,12 +71,17 @@ export const command: Command = {
 
 async function run(call: Call): Promise<number> {
   if (call.values.has("check")) return await check(call);
-  const config = await load(call);
+  const isChild = parentLink() !== undefined;
+  const config = await load(call, !isChild);
+  if (!isChild && needsParent(config)) {
+    const { runParent } = await import("../../agent/capture/parent.ts");
+    process.exit(await runParent(config));
+  }
   const { runAgent } = await import("../../agent/daemon.ts");
   return await runAgent(config);
 }
 
-async function load({ terminal, values, json }: Call): Promise<AgentConfig> {
+async function load({ terminal, values, json }: Call, warns = true): Promise<AgentConfig> {
   const { loadConfig } = await import("../../agent/config/load.ts");
   const flags: Record<string, string | boolean | readonly string[]> = { json };
   for (const { name, kind } of FLAGS) {
@@ -85,7 +91,7 @@ async function load({ terminal, values, json }: Call): Promise<AgentConfig> {
   }
   const { env, folder } = terminal;
   const { config, warnings } = loadConfig({ flags, env, folder, host: hostFacts() });
-  for (const warning of warnings) terminal.err(`grapevine: warning: ${warning}\n`);
+  if (warns) for (const warning of warnings) terminal.err(`grapevine: warning: ${warning}\n`);
   return config;
 }
 

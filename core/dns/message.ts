@@ -56,7 +56,7 @@ interface SrvData {
 
 /** `ttl` in seconds. */
 export type ResourceRecord = { readonly name: string; readonly ttl: number } & (
-  | { readonly type: "A" | "NS" | "PTR"; readonly data: string }
+  | { readonly type: "A" | "AAAA" | "NS" | "PTR"; readonly data: string }
   | { readonly type: "SRV"; readonly data: SrvData }
   | { readonly type: "SOA"; readonly data: SoaData }
 );

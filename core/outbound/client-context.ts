@@ -25,6 +25,8 @@ export const CONNECTION_LIMITS: ConnectionLimits = {
 export interface ClientContext {
   readonly mode: ListenerMode;
   readonly name: string;
+  /** Set if the listener itself knows who calls, as one inside a container does. */
+  readonly user?: ProxyUser | undefined;
   readonly limits: ConnectionLimits;
   readonly isDraining: boolean;
   /** Each response is the last on its connection. */
@@ -33,7 +35,7 @@ export interface ClientContext {
   readonly allowedHosts?: readonly string[] | undefined;
   /** Whether the forwarding fields of this client are believed. By default, nobody's are. */
   isTrustedProxy?(address: string): boolean;
-  protocolOf(service: ServiceKey): ServiceProtocol | undefined;
+  protocolOf(service: ServiceKey, port: number): ServiceProtocol | undefined;
   /** Returns the user that this Proxy-Authorization value names. */
   userOf(authorization: string): ProxyUser | undefined;
   /** Whether the address is that of this listener. */

@@ -389,7 +389,10 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
       this.#relayedUser = this.#user;
       this.#write(`${ESTABLISHED}\r\n`);
       this.#finish();
-    } else if (destination.kind === "mesh" && isHttp(protocolOf(destination.service))) {
+    } else if (
+      destination.kind === "mesh" &&
+      isHttp(protocolOf(destination.service, destination.port))
+    ) {
       this.#connected = { authority, destination };
       this.#reply = undefined;
       this.#phase = "sniffing";

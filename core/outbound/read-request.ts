@@ -21,9 +21,9 @@ import { validatePage } from "./web-page.ts";
 const NAMES_PROXY =
   "the request names this proxy as its host; request NAME.mesh through it, as with curl -x";
 
-/** The user of this proxy; undefined if the client did not send one. */
+/** The user of this listener; undefined if neither it nor the client names one. */
 export function readUser(context: ClientContext): ProxyUser | undefined {
-  if (head.credentials === 0) return undefined;
+  if (head.credentials === 0 || context.user !== undefined) return context.user;
   return context.userOf(readText(head.credentials, head.credentialsEnd));
 }
 

@@ -36,14 +36,14 @@ export class TcpDownstream implements ConnHandler, Caller, ListenedConnection {
   /** Called once, before anything else. */
   attach(conn: Conn): void {
     this.#conn = conn;
-    const { name: listener } = this.#context;
+    const { name: listener, user } = this.#context;
     const { service, port } = this.#mode;
     const [namespace, label] = service.split("/");
     const head = tunnelHead(`${label}.${namespace}.${MESH_DOMAIN}:${port}`);
     const destination = destinationOfListener(this.#mode);
     const { remote } = conn;
     const entry = entryOf(this.#mode, this.#serverName ?? conn.serverName);
-    const front = { head, destination, key: undefined, listener, remote, entry };
+    const front = { head, destination, key: undefined, listener, remote, entry, user };
     this.#request = this.#requests.create(front, this.#body, this);
     this.#request.begin(0, 0);
   }

@@ -215,14 +215,14 @@ export class AppliedRoutes {
  * an instance. The neutral head of an HTTP request is in SCRATCH, and is rewritten there.
  */
 function decide(
-  { head, destination, entry }: OutboundRequest,
+  { head, destination, entry, user }: OutboundRequest,
   options: AppliedRoutesOptions,
 ): RouteDecision | undefined {
   if (destination.kind !== "mesh" || destination.instance !== undefined) return undefined;
   const routing = options.routing();
   const view = options.view();
   const { service, port } = destination;
-  const table = entry?.table ?? routing.find(service, port, options.namespace);
+  const table = entry?.table ?? routing.find(service, port, user?.namespace ?? options.namespace);
   if (table === undefined) return undefined;
   const isTunnel = head.kind === "tcp";
   if (isTunnel && table.kind === "http") return undefined;

@@ -39,6 +39,8 @@ export interface ProxyUser {
   readonly service: string;
   /** It has sent the password of this workload. Otherwise the name is only a hint for people. */
   readonly isAuthenticated: boolean;
+  /** Of a captured caller: it takes the place of the agent's namespace. */
+  readonly namespace?: string | undefined;
   /** The UID of the pod whose calls are captured. */
   readonly pod?: string | undefined;
 }

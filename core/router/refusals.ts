@@ -4,7 +4,7 @@
  */
 import { GrapevineError } from "../errors.ts";
 import type { ServiceKey } from "../types.ts";
-import type { MeshView, ServiceView } from "../view.ts";
+import { type MeshView, protocolAt, type ServiceView } from "../view.ts";
 import type { CandidateQuestion, Tally } from "./candidates.ts";
 import type { ServiceState } from "./services.ts";
 
@@ -34,7 +34,10 @@ export function misdirected(
   question: Pick<CandidateQuestion, "named" | "port">,
   kind: "http" | "tcp",
 ): GrapevineError | undefined {
-  const speaks = kind === "tcp" || state.view.protocol !== "tcp";
+  const speaks =
+    kind === "tcp" ||
+    state.view.protocol !== "tcp" ||
+    protocolAt(state.view, question.port) !== "tcp";
   // Nearly every request; looking at each instance of a large service would cost more than routing.
   if (question.named === undefined && speaks && state.ports.includes(question.port)) {
     return undefined;

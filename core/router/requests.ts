@@ -135,7 +135,7 @@ export class Requests {
     if (destination.kind === "mesh") return front;
     const { routing, namespace } = this.options;
     const { host, port } = destination;
-    const found = routing().externalHosts.find(host, port, namespace);
+    const found = routing().externalHosts.find(host, port, front.user?.namespace ?? namespace);
     if (found === undefined) return front;
     const { service } = found;
     return { ...front, destination: { kind: "mesh", service, instance: undefined, port } };

@@ -27,6 +27,10 @@ const PACKAGES = {
   containerd: "containerd",
   crun: "crun",
   podman: "podman",
+  netavark: "netavark",
+  "aardvark-dns": "aardvark-dns",
+  catatonit: "catatonit",
+  iptables: "iptables",
   "host-local": "containernetworking-plugins",
 } as const;
 export type PackagedProgram = keyof typeof PACKAGES;
@@ -67,6 +71,7 @@ export function findProgram(program: Program): string | undefined {
     "/usr/sbin",
     "/sbin",
     "/usr/lib/cni",
+    "/usr/lib/podman",
     BUILT,
     ...(program === "postgres" ? postgresql() : []),
   ];

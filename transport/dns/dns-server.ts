@@ -6,7 +6,7 @@ import { createSocket, type Socket as UdpSocket } from "node:dgram";
 import { createServer, isIPv6, type Server, type Socket } from "node:net";
 import type { DnsTransport } from "../../core/dns/message.ts";
 import { GrapevineError } from "../../core/errors.ts";
-import { formatHostPort, isLoopback } from "../addresses.ts";
+import { formatHostPort, type HostPort, isLoopback } from "../addresses.ts";
 import { readMessages, writeMessage } from "./message-stream.ts";
 
 /** UDP queries in flight; further ones are dropped, and clients retry. */
@@ -74,6 +74,16 @@ export class DnsServer {
         if (port !== 0 || tries === PORT_TRIES) throw error;
       }
     }
+  }
+
+  /** Serves sockets that are bound to loopback already, whatever address their clients have. */
+  static inherit(tcp: number, udp: number, { host, port }: HostPort, answer: AnswerDns): DnsServer {
+    const datagrams = createSocket(isIPv6(host) ? "udp6" : "udp4");
+    const streams = createServer({ noDelay: true });
+    const server = new DnsServer(datagrams, streams, host, port, answer, () => true);
+    datagrams.bind({ fd: udp, exclusive: true });
+    streams.listen({ fd: tcp });
+    return server;
   }
 
   /** HOST:PORT with the actual port. */

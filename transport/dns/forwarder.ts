@@ -5,7 +5,7 @@
  */
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
-import { connect, isIPv6 } from "node:net";
+import { isIPv6, Socket } from "node:net";
 import type { DnsTransport } from "../../core/dns/message.ts";
 import type { HostPort } from "../addresses.ts";
 import { readMessages, writeMessage } from "./message-stream.ts";
@@ -15,18 +15,29 @@ const FORWARDED_QUERIES_MAX = 512;
 /** Per server; clients usually give up after 5 s. */
 const SERVER_TIMEOUT_MS = 2_000;
 const SERVERS_ASKED_MAX = 3;
+/** Node would otherwise read a given socket before it is connected. */
+const UNREAD = { manualStart: true };
 const HEADER_BYTES = 12;
 /** SERVFAIL, NOTIMP and REFUSED: another server may know better. */
 const INCONCLUSIVE: ReadonlySet<number> = new Set([2, 4, 5]);
 
+/** Yields the descriptor of an unconnected socket, such as one in another network namespace. */
+export type OpenSocket = (transport: DnsTransport, isIPv6: boolean) => Promise<number>;
+
 export class Forwarder {
+  readonly #openSocket: OpenSocket | undefined;
   readonly #servers: () => readonly HostPort[];
   readonly #timeoutMs: number;
   #inFlight = 0;
   /** The server that answered last goes first, so that a dead one costs its timeout only once. */
   #preferred = "";
 
-  constructor(servers: () => readonly HostPort[], timeoutMs = SERVER_TIMEOUT_MS) {
+  constructor(
+    servers: () => readonly HostPort[],
+    timeoutMs = SERVER_TIMEOUT_MS,
+    openSocket?: OpenSocket,
+  ) {
+    this.#openSocket = openSocket;
     this.#servers = servers;
     this.#timeoutMs = timeoutMs;
   }
@@ -46,7 +57,8 @@ export class Forwarder {
     let inconclusive: Uint8Array | undefined;
     const askOne = transport === "udp" ? askUdp : askTcp;
     for (const server of this.#inOrder()) {
-      const answer = await askOne(query, server, this.#timeoutMs);
+      const fd = await this.#openSocket?.(transport, isIPv6(server.host));
+      const answer = await askOne(query, server, this.#timeoutMs, fd);
       if (answer === undefined) continue;
       if (!INCONCLUSIVE.has((answer[3] as number) & 15)) {
         this.#preferred = keyOf(server);
@@ -89,6 +101,7 @@ function askUdp(
   query: Uint8Array,
   { host, port }: HostPort,
   timeoutMs: number,
+  fd: number | undefined,
 ): Promise<Uint8Array | undefined> {
   const { asked, readResponse } = withRandomId(query);
   return new Promise((resolve) => {
@@ -109,6 +122,7 @@ function askUdp(
     // A connected socket receives only from this server, and fails immediately if the port is
     // closed.
     socket.once("connect", () => socket.send(asked, () => undefined));
+    if (fd !== undefined) socket.bind({ fd, exclusive: true });
     socket.connect(port, host);
   });
 }
@@ -117,9 +131,10 @@ async function askTcp(
   query: Uint8Array,
   { host, port }: HostPort,
   timeoutMs: number,
+  fd: number | undefined,
 ): Promise<Uint8Array | undefined> {
   const { asked, readResponse } = withRandomId(query);
-  const socket = connect({ host, port });
+  const socket = new Socket(fd === undefined ? {} : { fd, ...UNREAD }).connect({ host, port });
   const timer = setTimeout(() => socket.destroy(), timeoutMs);
   socket.on("error", () => undefined);
   try {

@@ -19,6 +19,12 @@ export function readNameservers(text: string): string[] {
   });
 }
 
+/** The servers that a program asks with this file. Without any, it asks its own host. */
+export function readResolvers(text: string): string[] {
+  const listed = readNameservers(text).filter((address) => !address.includes("%"));
+  return listed.length === 0 ? ["127.0.0.1"] : [...new Set(listed)];
+}
+
 interface Search {
   readonly domains: readonly string[];
   /** A name with fewer dots is tried in the domains first. */

@@ -92,7 +92,7 @@ export interface HttpListenerOptions extends ListenerOptions {
    * Returns the protocol of a service, for CONNECT: requests to HTTP services are routed
    * individually, everything else is forwarded as bytes. By default, no protocol is known.
    */
-  readonly protocolOf?: (service: ServiceKey) => ServiceProtocol | undefined;
+  readonly protocolOf?: (service: ServiceKey, port: number) => ServiceProtocol | undefined;
   /** The user whom this value of Proxy-Authorization names. */
   readonly userOf?: (authorization: string) => ProxyUser | undefined;
 }
@@ -100,6 +100,17 @@ export interface HttpListenerOptions extends ListenerOptions {
 export interface TcpListenerOptions extends ListenerOptions {
   /** Read for each connection. */
   readonly mode: FixedMode;
+}
+
+export interface CapturedCall {
+  readonly mode: FixedMode;
+  readonly isHttp: boolean;
+}
+
+export interface CaptureListenerOptions extends ListenerOptions {
+  readonly user: ProxyUser | undefined;
+  /** What the client has dialled; undefined resets the connection. */
+  readonly callOf: (socket: AcceptedSocket) => CapturedCall | undefined;
 }
 
 export interface TlsListenerOptions extends ListenerOptions {
@@ -156,6 +167,28 @@ export function createTcpListener(options: TcpListenerOptions): Promise<Replacea
   const { mode } = options;
   const server = new ListenerServer(options, false, (socket) => {
     serveBytes(socket, server, options, mode);
+  });
+  return server.listen(options.host, options.port);
+}
+
+/** For connections that the system has redirected. Rejects like createHttpListener. */
+export function createCaptureListener(options: CaptureListenerOptions): Promise<Listener> {
+  const { requests, user, callOf } = options;
+  let shared: ClientContext | undefined;
+  const server = new ListenerServer(options, false, (socket) => {
+    const call = callOf(socket);
+    if (call === undefined) {
+      resetSocket(asSocket(socket).on("error", () => {}));
+      return;
+    }
+    const { mode, isHttp } = call;
+    shared ??= Object.assign(server.context(options, mode), { user });
+    const context: ClientContext = Object.assign(Object.create(shared), { mode });
+    const client = isHttp
+      ? new Http1Downstream(requests, context)
+      : new TcpDownstream(requests, context, mode);
+    server.add(client);
+    client.attach(acceptConn(socket, client));
   });
   return server.listen(options.host, options.port);
 }

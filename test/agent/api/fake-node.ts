@@ -132,6 +132,7 @@ export function createFakeNode() {
     activations: () => [],
     virtualAddress: () => undefined,
     workloads: WORKLOADS,
+    capture: () => ({ source: "off", problem: "", namespaces: [] }),
     forwards: () => [...forwards.values()],
     addForward: async (forward) => {
       const created = !forwards.has(forward.listen);

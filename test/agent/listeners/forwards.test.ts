@@ -8,7 +8,7 @@ const DB = "default/db" as ServiceKey;
 const FORWARD = { service: DB, port: undefined, listen: "127.0.0.1:5000" };
 
 function viewWith(protocol: ServiceProtocol): MeshView {
-  return { services: new Map([[DB, { protocol }]]) } as unknown as MeshView;
+  return { services: new Map([[DB, { protocol, instances: [] }]]) } as unknown as MeshView;
 }
 
 let stored: Map<string, unknown>;

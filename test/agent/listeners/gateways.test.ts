@@ -4,6 +4,7 @@ import * as net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, expect, it, vi } from "vitest";
+import { CapturedTargets } from "../../../agent/listeners/captured-targets.ts";
 import { GatewayListeners } from "../../../agent/listeners/gateway-listeners.ts";
 import { Gateways } from "../../../agent/listeners/gateways.ts";
 import {
@@ -44,6 +45,7 @@ beforeEach(async () => {
     isOwn: () => false,
     view: () => meshView({}),
     userOf: () => undefined,
+    captured: new CapturedTargets(),
     gateways: listeners,
   };
   const parts = {

@@ -5,6 +5,7 @@
 import * as http from "node:http";
 import { connect, createServer, type Server } from "node:net";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { CapturedTargets } from "../../../agent/listeners/captured-targets.ts";
 import { GatewayListeners } from "../../../agent/listeners/gateway-listeners.ts";
 import { openListener } from "../../../agent/listeners/service-listener.ts";
 import { Names, type NamesOptions } from "../../../agent/names/names.ts";
@@ -58,6 +59,7 @@ async function start(options: Partial<NamesOptions> = {}): Promise<void> {
           isOwn: () => false,
           view: () => view,
           userOf: () => undefined,
+          captured: new CapturedTargets(),
           gateways: new GatewayListeners({ id: view.self, secretKey: new Uint8Array() }),
         },
         ...port,

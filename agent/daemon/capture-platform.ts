@@ -1,0 +1,107 @@
+/** `grapevine agent --capture`: this host, or the containers of its engine. */
+import { once } from "node:events";
+import { existsSync, readFileSync } from "node:fs";
+import { HOST_NAMESPACE } from "../../transport/capture/contract.ts";
+import { RESOLV_CONF, readResolvers, SystemServers } from "../../transport/dns/resolv-conf.ts";
+import type { Capture } from "../capture/capture.ts";
+import {
+  containerStates,
+  type PlannedContainer,
+  planContainers,
+  wantedNamespaces,
+} from "../capture/containers.ts";
+import { engineSocketOf } from "../capture/engine-socket.ts";
+import { isGuarded } from "../capture/guarded.ts";
+import type { AgentConfig } from "../config/config.ts";
+import type { Registration } from "../registrations/registration.ts";
+import type { Agent } from "./agent.ts";
+import { openCapture, requireParent } from "./open-capture.ts";
+import type { AgentParts } from "./parts.ts";
+import type { Platform } from "./platform.ts";
+
+/** A host that joins another network gets other DNS servers. */
+const RESOLVERS_MS = 2_000;
+
+export function openCapturePlatform(config: AgentConfig): Platform<Agent> {
+  const socket = engineSocketOf(config);
+  let capture: Capture | undefined;
+  let isStarted = false;
+  return {
+    start: async ({ parts }) => {
+      capture = openCapture({ parts });
+      await (socket === undefined ? followHost(capture) : followEngine(capture, parts, socket));
+      isStarted = true;
+    },
+    notReady: () => (isStarted ? [] : ["calls are not captured yet"]),
+    // The agent waits for the requests that are under way when it leaves.
+    beforeLeave: async () => await capture?.stopListening(),
+    stop: async () => await capture?.close(),
+  };
+}
+
+function followHost(capture: Capture): Promise<void> {
+  // Programs that ask systemd-resolved without DNS are answered where it asks its own servers.
+  const behindStub = new SystemServers();
+  const update = () => {
+    const listed = readResolvers(existsSync(RESOLV_CONF) ? readFileSync(RESOLV_CONF, "utf8") : "");
+    const others = behindStub.list().flatMap(({ host }) => (host.includes("%") ? [] : host));
+    const resolvers = [...new Set([...listed, ...others])];
+    const host = {
+      path: HOST_NAMESPACE,
+      name: "this host",
+      caller: { workload: undefined },
+      guardedPorts: [],
+      resolvers,
+    };
+    return capture.set({ namespaces: [host], targets: [] });
+  };
+  setInterval(update, RESOLVERS_MS).unref();
+  return update();
+}
+
+async function followEngine(capture: Capture, parts: AgentParts, socket: string): Promise<void> {
+  const { config, node, registrations } = parts;
+  const parent = requireParent();
+  const log = parts.log.component("capture");
+  let planned: readonly PlannedContainer[] = [];
+  let refused = new Map<Registration, string>();
+  let problem = "";
+  let documents = node.policies.documents();
+  const update = async () => {
+    documents = node.policies.documents();
+    const policies = node.policies.enforced();
+    const namespaces = wantedNamespaces(planned, (service) => isGuarded(policies, service));
+    await capture.set({ namespaces, targets: [] });
+  };
+  const onEngine = async () => {
+    const { containers = [], problem: why = "" } = parent.engine ?? {};
+    const former = new Set([problem, ...planned.map((each) => each.container.id + each.problem)]);
+    problem =
+      why &&
+      `${config.capture} does not answer at ${socket} (${why}); start it, or set --engine-socket`;
+    if (problem !== "" && !former.has(problem)) log.warn(problem);
+    planned = planContainers(containers);
+    for (const { container, problem: own } of planned) {
+      if (own !== "" && !former.has(container.id + own))
+        log.warn(`container ${container.name}: ${own}`);
+    }
+    const captured = update();
+    refused = await registrations.offer(
+      planned.flatMap((each) => (each.container.isReady ? each.instances : [])),
+    );
+    await captured;
+  };
+  parts.captureReport = () => {
+    return {
+      source: config.capture,
+      problem,
+      namespaces: containerStates(planned, capture.states(), refused),
+    };
+  };
+  if (parent.engine === undefined) await once(parent, "engine");
+  parent.on("engine", onEngine);
+  parts.changes.add(() => {
+    if (node.policies.documents() !== documents) void update();
+  });
+  await onEngine();
+}

@@ -1,0 +1,61 @@
+/** Connects Capture to the parts of an agent. */
+import { GrapevineError } from "../../core/errors.ts";
+import { type ParentLink, parentLink } from "../../transport/capture/parent-link.ts";
+import { Capture } from "../capture/capture.ts";
+import { NameAddresses } from "../capture/name-addresses.ts";
+import { NamespaceDns } from "../capture/namespace-dns.ts";
+import type { CaptureUpdate } from "../listeners/captured-targets.ts";
+import { CaptureConcerns } from "./capture-concerns.ts";
+import type { AgentParts } from "./parts.ts";
+
+const CONCERNS_MS = 1_000;
+
+export function requireParent(): ParentLink {
+  const parent = parentLink();
+  if (parent !== undefined) return parent;
+  throw new GrapevineError(
+    "config_invalid",
+    "only the command `grapevine agent` can capture calls",
+  );
+}
+
+/** `captureReport` of the parts lists its namespaces from then on; a platform may replace that with more. */
+export function openCapture({ parts }: { readonly parts: AgentParts }): Capture {
+  const { config, dataPlane, node } = parts;
+  const parent = requireParent();
+  const log = parts.log.component("capture");
+  const tell = async (update: CaptureUpdate) => {
+    parts.captured.learn(update);
+    dataPlane.update(update);
+    await dataPlane.settled();
+  };
+  const addresses = new NameAddresses({
+    dataDir: config.dataDir,
+    tell,
+    warn: (text) => log.warn(text),
+  });
+  const capture = new Capture({
+    parent,
+    drainTimeoutMs: config.drainTimeoutMs,
+    openListener: (...port) => dataPlane.listen(...port),
+    refuseForeign: (workload) => parts.trust.refuseForeign(workload),
+    tellTargets: (targets) => tell({ kind: "captureTargets", targets }),
+    openDns: (path, resolvers) =>
+      new NamespaceDns({ parent, path, addresses, view: () => node.view() }).open(resolvers),
+    onState: ({ name, workload, state, problem }) => {
+      if (state === "captured") log.info({ name, workload }, `capturing the calls of ${name}`);
+      else if (state === "waiting") log.info({ name }, `the calls of ${name} wait: ${problem}`);
+      else log.error({ name }, `cannot capture the calls of ${name}: ${problem}`);
+    },
+  });
+  const source = config.kubernetes === "node" ? "kubernetes" : config.capture;
+  parts.captureReport = () => ({ source, problem: "", namespaces: capture.states() });
+  reportConcerns(parts);
+  return capture;
+}
+
+function reportConcerns(parts: AgentParts): void {
+  const concerns = new CaptureConcerns(parts.trust.identity.name);
+  setInterval(() => concerns.update(parts.captureReport(), Date.now()), CONCERNS_MS).unref();
+  parts.observation.concerns.add(() => concerns.lasting(Date.now()));
+}

@@ -1,0 +1,279 @@
+/**
+ * A host with Podman, in namespaces of its own: whatever runs there sees none of this machine's processes,
+ * sockets or networks, and ends with it. Its one image is nearly empty; containers get this machine's /usr.
+ */
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { CLI } from "../integration/fleet.ts";
+import { findProgram, isMissing } from "../programs/programs.ts";
+
+export const ROOT = fileURLToPath(new URL("../..", import.meta.url)).replace(/\/$/, "");
+export const IMAGE = "localhost/tools";
+const SETUP = fileURLToPath(new URL("host.sh", import.meta.url));
+const WAIT_MS_MAX = 25_000;
+const POLL_MS = 100;
+
+export function lacksContainers(): boolean {
+  const isRoot = process.platform === "linux" && process.getuid?.() === 0;
+  return (
+    isMissing(
+      "podman",
+      "crun",
+      "nft",
+      "ip",
+      "curl",
+      "netavark",
+      "aardvark-dns",
+      "iptables",
+      "catatonit",
+    ) || !isRoot
+  );
+}
+
+export interface Result {
+  readonly code: number;
+  /** Standard output, then standard error. */
+  readonly text: string;
+}
+
+export interface Started {
+  /** Inside the host. */
+  readonly pid: number;
+  readonly exited: Promise<unknown>;
+  output(): string;
+}
+
+export interface StartedAgent extends Started {
+  /** Of the process that serves requests. */
+  readonly agentPid: number;
+}
+
+export class ContainerHost implements AsyncDisposable {
+  readonly folder = mkdtempSync(join(tmpdir(), "grapevine-containers-"));
+  /** The flags with which a container of IMAGE gets its programs. */
+  volumes = "";
+  readonly #init: ChildProcess;
+  readonly #env: NodeJS.ProcessEnv;
+  #enter: readonly string[] = [];
+
+  private constructor() {
+    // The agent runs as another user.
+    chmodSync(this.folder, 0o755);
+    const bin = join(this.folder, "bin");
+    mkdirSync(bin);
+    writeFileSync(join(bin, "grapevine"), `#!/bin/sh\nexec "${process.execPath}" "${CLI}" "$@"\n`, {
+      mode: 0o755,
+    });
+    this.#env = {
+      PATH: `${bin}:${dirname(process.execPath)}:${process.env["PATH"]}:/usr/sbin:/sbin`,
+      HOME: this.folder,
+      NO_COLOR: "1",
+      CONTAINERS_CONF: join(this.folder, "containers.conf"),
+      CONTAINERS_STORAGE_CONF: join(this.folder, "storage.conf"),
+    };
+    const namespaces = [
+      "--pid",
+      "--fork",
+      "--kill-child",
+      "--mount-proc",
+      "--net",
+      "--uts",
+      "--ipc",
+    ];
+    this.#init = spawn("unshare", [...namespaces, "sh", SETUP, this.folder], {
+      stdio: ["pipe", "pipe", "inherit"],
+      env: this.#env,
+    });
+  }
+
+  /** `mounts`: further paths of this machine that all containers can read. */
+  static async start(mounts: readonly string[] = []): Promise<ContainerHost> {
+    const host = new ContainerHost();
+    try {
+      await host.#boot(mounts);
+      return host;
+    } catch (error) {
+      await host[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  /** Runs a command of the shell. */
+  attempt(command: string, timeoutMs = 5 * WAIT_MS_MAX): Promise<Result> {
+    const options = { env: this.#env, timeout: timeoutMs, killSignal: "SIGKILL" } as const;
+    return new Promise((resolve) => {
+      execFile(
+        "nsenter",
+        [...this.#enter, "sh", "-ec", command],
+        options,
+        (error, stdout, stderr) =>
+          resolve({
+            code: error === null ? 0 : Number(error.code ?? 1),
+            text: `${stdout}${stderr}`.trim(),
+          }),
+      );
+    });
+  }
+
+  /** Returns its output; throws if it fails. */
+  async run(command: string): Promise<string> {
+    const { code, text } = await this.attempt(command);
+    if (code !== 0) throw new Error(`${command}\nexited with ${code}: ${text}`);
+    return text;
+  }
+
+  /** Repeats a command until its output matches, and returns that. */
+  async until(command: string, wanted: RegExp): Promise<string> {
+    return await waitFor(command, async () => (await this.attempt(command)).text, wanted);
+  }
+
+  /** Starts a program that keeps running. Resolves once its output matches. */
+  async start(command: string, ready: RegExp): Promise<Started> {
+    const child = spawn("nsenter", [...this.#enter, "sh", "-c", `echo $$; exec ${command}`], {
+      env: this.#env,
+      stdio: ["ignore", "pipe", "pipe"],
+    });
+    let output = "";
+    for (const stream of [child.stdout, child.stderr]) {
+      stream.setEncoding("utf8").on("data", (text: string) => {
+        output += text;
+      });
+    }
+    const exited = once(child, "exit").then(([code]) => code);
+    const read = () => {
+      if (child.exitCode !== null && !ready.test(output))
+        throw new Error(`${command} has ended:\n${output}`);
+      return output;
+    };
+    await waitFor(command, read, ready);
+    return { pid: Number.parseInt(output, 10), exited, output: () => output };
+  }
+
+  /** Podman's Docker-compatible API, at its usual socket in this host's own /run. */
+  async startEngine(): Promise<Started> {
+    await this.run("mkdir -p /run/podman");
+    const engine = await this.start(
+      "podman system service --time 0 unix:///run/podman/podman.sock",
+      /^\d+\n/,
+    );
+    await this.until("curl -s --unix-socket /run/podman/podman.sock http://engine/_ping", /^OK$/);
+    return engine;
+  }
+
+  async startAgent(flags: string): Promise<StartedAgent> {
+    const started = await this.start(`grapevine agent ${flags}`, /agent ready pid=\d+ /);
+    return { ...started, agentPid: Number(/ready pid=(\d+)/.exec(started.output())?.[1]) };
+  }
+
+  async stop({ pid, exited }: Started, signal = "TERM"): Promise<unknown> {
+    await this.run(`kill -${signal} ${pid}`);
+    return await exited;
+  }
+
+  /** Resolves once the agent captures the container's calls. */
+  async whenCaptured(name: string): Promise<void> {
+    const list = "curl -s --unix-socket /run/grapevine/agent.sock http://agent/v1/capture";
+    await this.until(list, new RegExp(`"name":"${name}","workload":"[^"]*","state":"captured"`));
+  }
+
+  /** Returns the path, which containers can read, too. */
+  write(name: string, text: string): string {
+    const path = join(this.folder, "files", name);
+    writeFileSync(path, text);
+    return path;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const ended = this.#init.exitCode === null ? once(this.#init, "exit") : undefined;
+    this.#init.stdin?.end();
+    await ended;
+    rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  async #boot(further: readonly string[]): Promise<void> {
+    const failed = once(this.#init, "exit").then(() =>
+      Promise.reject(new Error("the host has not started")),
+    );
+    await Promise.race([once(this.#init.stdout as NodeJS.ReadableStream, "data"), failed]);
+    const { pid } = this.#init;
+    const first = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").trim();
+    this.#enter = [
+      "--target",
+      first,
+      "--pid",
+      "--mount",
+      "--net",
+      "--uts",
+      "--ipc",
+      `--wdns=${ROOT}`,
+    ];
+    const [files, image] = [join(this.folder, "files"), join(this.folder, "image")];
+    for (const path of [files, join(image, "etc"), join(image, "tmp")])
+      mkdirSync(path, { recursive: true });
+    for (const name of ["bin", "sbin", "lib", "lib64"])
+      symlinkSync(`usr/${name}`, join(image, name));
+    writeFileSync(join(image, "etc/passwd"), "root:x:0:0::/tmp:/bin/sh\n");
+    const shared = ["/usr", "/etc/alternatives", ROOT, dirname(process.execPath), files];
+    const mounts = [...new Set([...shared, ...further])];
+    // As defaults of Podman's configuration, they would be mounted twice in a pod.
+    this.volumes = mounts.map((each) => `--volume ${each}:${each}:ro`).join(" ");
+    this.#configure();
+    const path = `ENV PATH=${dirname(process.execPath)}:/usr/bin:/usr/sbin`;
+    await this.run(`tar -C ${image} -c . | podman import --quiet --change '${path}' - ${IMAGE}`);
+  }
+
+  #configure(): void {
+    const { folder } = this;
+    const containers = [
+      "[containers]",
+      'cgroups = "disabled"',
+      'log_driver = "k8s-file"',
+      // Podman would raise these, which the machine may not permit.
+      'default_ulimits = ["nofile=1024:1024", "nproc=1024:1024"]',
+      "keyring = false",
+      "[engine]",
+      'cgroup_manager = "cgroupfs"',
+      'events_logger = "file"',
+      `runtime = "${findProgram("crun")}"`,
+      "stop_timeout = 0",
+      "[network]",
+      'network_backend = "netavark"',
+      `network_config_dir = "${folder}/networks"`,
+    ];
+    writeFileSync(join(folder, "containers.conf"), `${containers.join("\n")}\n`);
+    const storage = [
+      'driver = "vfs"',
+      'runroot = "/run/storage"',
+      'graphroot = "/var/lib/storage"',
+    ];
+    writeFileSync(join(folder, "storage.conf"), `[storage]\n${storage.join("\n")}\n`);
+  }
+}
+
+async function waitFor(
+  what: string,
+  read: () => Promise<string> | string,
+  wanted: RegExp,
+): Promise<string> {
+  const deadline = performance.now() + WAIT_MS_MAX;
+  for (;;) {
+    const text = await read();
+    if (wanted.test(text)) return text;
+    if (performance.now() > deadline)
+      throw new Error(`${what}\nhas not printed ${wanted}, but:\n${text}`);
+    await delay(POLL_MS);
+  }
+}

@@ -1,0 +1,187 @@
+/**
+ * Keeps the list of labelled containers, in the privileged parent: whoever can open the engine's socket
+ * is as good as root.
+ */
+import { closeSync, fstatSync, readFileSync, statSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { readResolvers } from "../dns/resolv-conf.ts";
+import { type Container, type EngineState, HOST_NAMESPACE } from "./contract.ts";
+import type { EngineClient, InspectedContainer } from "./engine-client.ts";
+import { currentAddresses, openNamespace, unlessGone, within } from "./namespaces.ts";
+import type { Privileged } from "./privileged.ts";
+
+const LABEL_PREFIX = "grapevine.dev/";
+const RETRY_MS = 500;
+/** An engine may lose events, or be configured to keep none. */
+const RESYNC_MS = 30_000;
+
+interface Known {
+  readonly container: Container;
+  readonly pid: number;
+  readonly inode: number;
+}
+
+export interface EngineWatcherOptions {
+  readonly client: EngineClient;
+  readonly privileged: Pick<Privileged, "adopt" | "abandon">;
+  readonly onState: (state: EngineState) => void;
+}
+
+export class EngineWatcher {
+  readonly #options: EngineWatcherOptions;
+  /** By id; undefined for labelled containers that do not run. */
+  readonly #known = new Map<string, Known | undefined>();
+  /** The paths that the agent was given, by inode. */
+  readonly #paths = new Map<number, string>();
+  readonly #changed = new Set<string>();
+  #wake = Promise.withResolvers<void>();
+  #adopted = 0;
+  #reported = "";
+
+  constructor(options: EngineWatcherOptions) {
+    this.#options = options;
+  }
+
+  async run(): Promise<never> {
+    for (;;) {
+      const session = new AbortController();
+      try {
+        await this.#follow(session.signal);
+      } catch (error) {
+        this.#dropEnded();
+        this.#report((error as Error).message);
+      }
+      session.abort();
+      await delay(RETRY_MS);
+    }
+  }
+
+  async #follow(signal: AbortSignal): Promise<never> {
+    let ending: Error | undefined;
+    const onChange = (id: string) => {
+      this.#changed.add(id);
+      this.#wake.resolve();
+    };
+    const changeAll = () => {
+      for (const id of ["", ...this.#known.keys()]) onChange(id);
+    };
+    void this.#options.client
+      .follow(new Date(), onChange, signal)
+      .then(
+        () => new Error("it has closed the connection"),
+        (error: Error) => error,
+      )
+      .then((error) => {
+        ending = error;
+        this.#wake.resolve();
+      });
+    const timer = setInterval(changeAll, RESYNC_MS);
+    signal.addEventListener("abort", () => clearInterval(timer));
+    changeAll();
+    while (ending === undefined) {
+      this.#wake = Promise.withResolvers();
+      await this.#sync();
+      if (ending !== undefined) break;
+      this.#report("");
+      await this.#wake.promise;
+    }
+    throw ending;
+  }
+
+  async #sync(): Promise<void> {
+    const changed = new Set(this.#changed);
+    this.#changed.clear();
+    const listed = await this.#options.client.list();
+    const ids = listed.filter(({ Labels }) => ownLabels(Labels).length > 0).map(({ Id }) => Id);
+    for (const id of this.#known.keys()) if (!ids.includes(id)) this.#known.delete(id);
+    for (const id of ids) {
+      if (changed.has(id) || !this.#known.has(id)) this.#known.set(id, await this.#inspect(id));
+    }
+    this.#dropEnded();
+  }
+
+  async #inspect(id: string): Promise<Known | undefined> {
+    const { client } = this.#options;
+    const inspected = await client.inspect(id);
+    if (inspected === undefined || !(inspected.State.Pid > 0)) return undefined;
+    const { Name, Image, State, Config, ResolvConfPath } = inspected;
+    const inherited = this.#known.get(id)?.container.imageLabels;
+    const labels = Object.fromEntries(ownLabels(Config.Labels));
+    const imageLabels =
+      inherited ??
+      ownLabels(await client.imageLabels(Image))
+        .filter(([name, value]) => labels[name] === value)
+        .map(([name]) => name);
+    const descriptor = unlessGone(() => openNamespace(`/proc/${State.Pid}/ns/net`));
+    if (descriptor === undefined) return undefined;
+    const { ino: inode } = fstatSync(descriptor);
+    const addresses = addressesOf(inspected, descriptor);
+    // The engine's own file, not one that the container could replace with a link.
+    const resolvConf = ResolvConfPath && unlessGone(() => readFileSync(ResolvConfPath, "utf8"));
+    const container: Container = {
+      id,
+      name: Name.replace(/^\//, ""),
+      labels,
+      imageLabels,
+      namespace: this.#pathOf(inode, descriptor),
+      addresses,
+      resolvers: readResolvers(resolvConf ?? ""),
+      isReady:
+        State.Status === "running" && !/^(?:starting|unhealthy)$/.test(State.Health?.Status ?? ""),
+    };
+    return { container, pid: State.Pid, inode };
+  }
+
+  /** Takes over the descriptor. */
+  #pathOf(inode: number, descriptor: number): string | undefined {
+    if (this.#paths.has(inode) || inode === statSync(HOST_NAMESPACE).ino) closeSync(descriptor);
+    else {
+      // The system reuses the numbers of namespaces.
+      this.#adopted += 1;
+      const path = `net:[${inode}]#${this.#adopted}`;
+      this.#paths.set(inode, path);
+      this.#options.privileged.adopt(path, descriptor);
+    }
+    return this.#paths.get(inode);
+  }
+
+  /** Needs no engine: another container may get the address of one that ends while the engine is away. */
+  #dropEnded(): void {
+    for (const [id, known] of this.#known) {
+      if (known === undefined) continue;
+      const inode = unlessGone(() => statSync(`/proc/${known.pid}/ns/net`).ino);
+      if (inode !== known.inode) this.#known.set(id, undefined);
+    }
+    const used = new Set([...this.#known.values()].map((known) => known?.inode));
+    for (const [inode, path] of this.#paths) {
+      if (used.has(inode)) continue;
+      this.#paths.delete(inode);
+      this.#options.privileged.abandon(path);
+    }
+  }
+
+  #report(problem: string): void {
+    const containers = [...this.#known.values()].flatMap((known) => known?.container ?? []);
+    const text = JSON.stringify([containers, problem]);
+    if (text !== this.#reported) this.#options.onState({ containers, problem });
+    this.#reported = text;
+  }
+}
+
+function ownLabels(
+  labels: Readonly<Record<string, string>> | null | undefined,
+): [string, string][] {
+  return Object.entries(labels ?? {}).filter(([name]) => name.startsWith(LABEL_PREFIX));
+}
+
+/** The engine names none for a container that has joined the network of another. */
+function addressesOf({ NetworkSettings }: InspectedContainer, namespace: number): string[] {
+  const networks = Object.values(NetworkSettings?.Networks ?? {});
+  const named = [
+    ...networks.map(({ IPAddress }) => IPAddress),
+    ...networks.map(({ GlobalIPv6Address }) => GlobalIPv6Address),
+  ].flatMap((address) => address || []);
+  if (named.length > 0) return named;
+  const found = within(namespace, currentAddresses);
+  return found.sort((one, other) => Number(one.includes(":")) - Number(other.includes(":")));
+}

@@ -1,0 +1,68 @@
+/**
+ * Runs commands of nftables through its library. Starting `nft` for each of a node's pods would take longer
+ * than the changes themselves.
+ */
+import { loadKoffi } from "../koffi.ts";
+
+const LIBRARY = "libnftables.so.1";
+/** A message repeats the line that is at fault, which may list thousands of addresses. */
+const MESSAGE_CHARS_MAX = 200;
+
+type Library = ReturnType<typeof load>;
+let loaded: Library | undefined;
+
+/** Throws if the library is missing. */
+export function loadNftables(): Library {
+  loaded ??= load();
+  return loaded;
+}
+
+function load() {
+  const library = loadKoffi().koffi.load(LIBRARY);
+  const text = (name: string) =>
+    library.func(name, "str", ["uintptr_t"]) as unknown as (context: number) => string;
+  return {
+    create: library.func("nft_ctx_new", "uintptr_t", ["uint32_t"]),
+    free: library.func("nft_ctx_free", "void", ["uintptr_t"]),
+    bufferOutput: library.func("nft_ctx_buffer_output", "int", ["uintptr_t"]),
+    bufferErrors: library.func("nft_ctx_buffer_error", "int", ["uintptr_t"]),
+    run: library.func("nft_run_cmd_from_buffer", "int", ["uintptr_t", "str"]),
+    output: text("nft_ctx_get_output_buffer"),
+    errors: text("nft_ctx_get_error_buffer"),
+  };
+}
+
+/** Belongs to the namespace in which the thread was when it was created. */
+export class NftablesSession {
+  readonly #library = loadNftables();
+  readonly #context = this.#library.create(0);
+
+  constructor() {
+    this.#library.bufferOutput(this.#context);
+    this.#library.bufferErrors(this.#context);
+  }
+
+  /** One transaction. Returns what the commands print. */
+  run(commands: string): string {
+    const status = this.#library.run(this.#context, commands);
+    const output = this.#library.output(this.#context);
+    const errors = this.#library.errors(this.#context);
+    if (status === 0) return output;
+    const [message = "", line = ""] = errors.replace(/^.*?Error: /, "").split("\n");
+    throw new Error(`nftables: ${message}: ${line.trim()}`.slice(0, MESSAGE_CHARS_MAX));
+  }
+
+  /** The system removes the tables that this session owns. */
+  close(): void {
+    this.#library.free(this.#context);
+  }
+}
+
+export function runNftables(commands: string): string {
+  const session = new NftablesSession();
+  try {
+    return session.run(commands);
+  } finally {
+    session.close();
+  }
+}

@@ -1,0 +1,93 @@
+/** The agent's end of the connection to its privileged parent. */
+import { EventEmitter } from "node:events";
+import {
+  CHANNEL_VARIABLE,
+  type EngineState,
+  type NetworkNamespace,
+  type ParentRequest,
+  type ToAgent,
+} from "./contract.ts";
+import { receiveDescriptors } from "./descriptor-channel.ts";
+
+interface Yields {
+  listen: number[];
+  resolver: number[];
+  forwarder: number[];
+  addresses: string[];
+  survey: NetworkNamespace[];
+}
+
+type Yield<Kind> = Kind extends keyof Yields ? Yields[Kind] : undefined;
+
+export class ParentLink extends EventEmitter<{ engine: [] }> {
+  /** Undefined until the parent has first asked the engine. */
+  engine: EngineState | undefined;
+  readonly #channel: number;
+  readonly #pending = new Map<number, PromiseWithResolvers<unknown>>();
+  #lastId = 0;
+  /** Until the agent handles them, signals end it, as they would without a parent. */
+  #onSignal = (signal: NodeJS.Signals): void => void process.kill(process.pid, signal);
+
+  constructor(channel: number) {
+    super();
+    this.#channel = channel;
+    process.on("message", (message: ToAgent) => this.#onMessage(message));
+    process.on("disconnect", () => {
+      for (const { reject } of this.#pending.values()) reject(parentGone());
+      this.#pending.clear();
+      this.#onSignal("SIGTERM");
+    });
+  }
+
+  /** The end of the parent counts as SIGTERM. */
+  onSignal(handler: (signal: NodeJS.Signals) => void): void {
+    this.#onSignal = handler;
+  }
+
+  /** Descriptors in the result belong to the caller. */
+  ask<Request extends ParentRequest>(request: Request): Promise<Yield<Request["kind"]>> {
+    if (!process.connected) return Promise.reject(parentGone());
+    this.#lastId += 1;
+    const pending = Promise.withResolvers<unknown>();
+    this.#pending.set(this.#lastId, pending);
+    // A failure to send is followed by "disconnect".
+    process.send?.({ ...request, id: this.#lastId }, () => {});
+    return pending.promise as Promise<Yield<Request["kind"]>>;
+  }
+
+  #onMessage(message: ToAgent): void {
+    if (message.kind === "signal") this.#onSignal(message.signal);
+    else if (message.kind === "engine") {
+      this.engine = message.state;
+      this.emit("engine");
+    } else {
+      const { id, value, descriptors, error } = message;
+      const pending = this.#pending.get(id);
+      this.#pending.delete(id);
+      try {
+        if (error !== undefined) throw new Error(error);
+        pending?.resolve(descriptors ? receiveDescriptors(this.#channel, descriptors) : value);
+      } catch (failure) {
+        pending?.reject(failure);
+      }
+    }
+  }
+}
+
+function parentGone(): Error {
+  return new Error("the agent's privileged parent has ended");
+}
+
+let link: ParentLink | undefined;
+
+/** Undefined unless this process was started by a privileged parent. */
+export function parentLink(): ParentLink | undefined {
+  const channel = process.env[CHANNEL_VARIABLE];
+  if (link !== undefined || channel === undefined || process.send === undefined) return link;
+  delete process.env[CHANNEL_VARIABLE];
+  // The parent has passed on the sockets of systemd.
+  if (process.env["LISTEN_PID"] === String(process.ppid))
+    process.env["LISTEN_PID"] = String(process.pid);
+  link = new ParentLink(Number(channel));
+  return link;
+}

@@ -1,0 +1,178 @@
+/** Everything that capture needs privileges for: entering namespaces, their sockets and their rules. */
+import { closeSync } from "node:fs";
+import {
+  CAPTURE_PORT,
+  FIRST_DNS_PORT,
+  HOST_NAMESPACE,
+  type NamespaceRules,
+  type ParentRequest,
+  RESOLVERS_MAX,
+} from "./contract.ts";
+import { LoadedTable } from "./loaded-table.ts";
+import {
+  currentAddresses,
+  isNamespace,
+  openNamespace,
+  surveyNamespaces,
+  within,
+} from "./namespaces.ts";
+import { NftablesSession } from "./nftables.ts";
+import { captureTable, endSets, guardTable, ownedDnsTable, TABLES } from "./rules.ts";
+import { bindLoopback, createForwardingSocket, type SocketKind } from "./sockets.ts";
+
+/** What the agent may ask for: this host's namespace, those that `adopt` was given, or any. */
+export type Scope = "host" | "containers" | "node";
+
+export interface Outcome {
+  readonly value?: unknown;
+  /** The caller closes them. */
+  readonly descriptors?: readonly number[];
+}
+
+interface Entered {
+  readonly descriptor: number;
+  readonly table: LoadedTable;
+}
+
+export class Privileged {
+  readonly #scope: Scope;
+  /** By path. */
+  readonly #entered = new Map<string, Entered>();
+  #targets = endSets([]);
+  #guard: LoadedTable | undefined;
+  #hostDns: { readonly session: NftablesSession; readonly text: string } | undefined;
+
+  constructor(scope: Scope) {
+    this.#scope = scope;
+  }
+
+  /** Lets the agent name this namespace by `path`, until `abandon`. Takes over the descriptor. */
+  adopt(path: string, descriptor: number): Entered {
+    const entered = { descriptor, table: new LoadedTable(descriptor, TABLES.capture) };
+    this.#entered.set(path, entered);
+    return entered;
+  }
+
+  /** Removes the rules. An open descriptor would keep the namespace of a deleted container alive. */
+  abandon(path: string): void {
+    const entered = this.#entered.get(path);
+    if (entered === undefined) return;
+    this.#entered.delete(path);
+    try {
+      entered.table.remove();
+    } finally {
+      closeSync(entered.descriptor);
+    }
+  }
+
+  /** Throws if the request is invalid, not permitted, or fails. */
+  handle(request: ParentRequest): Outcome {
+    switch (request.kind) {
+      case "targets":
+        this.#targets = endSets(request.targets);
+        return {};
+      case "load":
+        this.#load(request.path, request.rules, request.verify);
+        return {};
+      case "unload":
+        this.#unload(request.path);
+        return {};
+      case "guard":
+        this.#permit(this.#scope === "node", "guarding addresses");
+        this.#guard ??= new LoadedTable(openNamespace(HOST_NAMESPACE), TABLES.guard);
+        if (request.addresses.length === 0) this.#guard.remove();
+        else this.#guard.load(guardTable(request.addresses), true);
+        return {};
+      case "survey":
+        this.#permit(this.#scope === "node", "listing namespaces");
+        return { value: surveyNamespaces(request.folder) };
+      default:
+        return within(this.#enter(request.path).descriptor, () => handleWithin(request));
+    }
+  }
+
+  #load(path: string, rules: NamespaceRules, verify: boolean): void {
+    const isHost = this.#scope === "host";
+    this.#permit(!isHost || rules.guardedPorts.length === 0, "guarding the host's ports");
+    this.#enter(path).table.load(captureTable(rules, this.#targets, !isHost), verify);
+    if (isHost) this.#redirectHostDns(rules.isCapturing ? rules.resolvers : []);
+  }
+
+  #unload(path: string): void {
+    // The watcher of the engine decides when a container's namespace is given up.
+    if (this.#scope === "containers") this.#entered.get(path)?.table.remove();
+    else if (this.#scope === "host" || this.#entered.has(path) || isNamespace(path)) {
+      this.#enter(path);
+      this.#redirectHostDns([]);
+      this.abandon(path);
+    }
+  }
+
+  /** A host must keep resolving names when its agent is gone. */
+  #redirectHostDns(resolvers: readonly string[]): void {
+    const text = resolvers.length === 0 ? "" : ownedDnsTable(resolvers);
+    if (text === (this.#hostDns?.text ?? "")) return;
+    this.#hostDns?.session.close();
+    this.#hostDns = undefined;
+    if (text === "") return;
+    const session = new NftablesSession();
+    try {
+      session.run(text);
+      this.#hostDns = { session, text };
+    } catch (error) {
+      session.close();
+      throw error;
+    }
+  }
+
+  #enter(path: string): Entered {
+    const known = this.#entered.get(path);
+    if (known !== undefined) return known;
+    const isOwn = this.#scope === "host" && path === HOST_NAMESPACE;
+    this.#permit(this.#scope === "node" || isOwn, `entering ${path}`);
+    return this.adopt(path, openNamespace(path));
+  }
+
+  #permit(isPermitted: boolean, what: string): void {
+    if (!isPermitted) throw new Error(`${what} is not permitted to this agent`);
+  }
+}
+
+function handleWithin(request: ParentRequest): Outcome {
+  switch (request.kind) {
+    case "addresses":
+      return { value: currentAddresses() };
+    case "forwarder":
+      return { descriptors: [createForwardingSocket(request)] };
+    case "listen":
+      return bindAll(CAPTURE_PORT, [
+        { isTcp: true, isIPv6: false },
+        { isTcp: true, isIPv6: true, isOptional: true },
+      ]);
+    case "resolver": {
+      const { index, isIPv6 } = request;
+      if (!(index >= 0 && index < RESOLVERS_MAX)) throw new Error(`no resolver ${index}`);
+      return bindAll(FIRST_DNS_PORT + index, [
+        { isTcp: true, isIPv6 },
+        { isTcp: false, isIPv6 },
+      ]);
+    }
+    default:
+      throw new Error("unknown request");
+  }
+}
+
+function bindAll(port: number, kinds: readonly (SocketKind & { isOptional?: boolean })[]): Outcome {
+  const descriptors: number[] = [];
+  for (const kind of kinds) {
+    try {
+      descriptors.push(bindLoopback(kind, port));
+    } catch (cause) {
+      const { code, message } = cause as NodeJS.ErrnoException;
+      if (kind.isOptional === true && code === "EAFNOSUPPORT") continue;
+      for (const each of descriptors) closeSync(each);
+      throw new Error(`cannot listen on port ${port} in the namespace: ${message}`, { cause });
+    }
+  }
+  return { descriptors };
+}

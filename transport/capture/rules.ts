@@ -1,0 +1,174 @@
+/** The text of the nftables rules. Every address and port is validated here, before it becomes part of one. */
+import { isIP, isIPv6 } from "node:net";
+import type { HostPort } from "../addresses.ts";
+import {
+  CAPTURE_PORT,
+  FIRST_DNS_PORT,
+  FORWARDING_MARK,
+  NAMES_BLOCK,
+  NAMES_PREFIX_IPV6,
+  type NamespaceRules,
+  RESOLVERS_MAX,
+} from "./contract.ts";
+
+export const TABLES = { capture: "grapevine", dns: "grapevine_dns", guard: "grapevine_guard" };
+
+/** Elements by the name of their set. */
+export type Sets = Readonly<Record<string, ReadonlySet<string>>>;
+
+export interface Table {
+  readonly name: string;
+  readonly chains: string;
+  readonly sets: Sets;
+}
+
+const SET_TYPES: Readonly<Record<string, string>> = {
+  ends4: "ipv4_addr . inet_service",
+  ends6: "ipv6_addr . inet_service",
+  host4: "ipv4_addr",
+  host6: "ipv6_addr",
+  guarded: "inet_service",
+};
+/** Otherwise, connection tracking may redirect a connection that was open before the rules. */
+const SYN = "tcp flags & (syn | ack) == syn";
+const DNS_PORTS = `${FIRST_DNS_PORT}-${FIRST_DNS_PORT + RESOLVERS_MAX - 1}`;
+/** Before the translations of container engines, such as the one for Docker's DNS server. */
+const REDIRECTING = "type nat hook output priority -110";
+const FORWARDING_ZONE = 937;
+
+export function endSets(ends: readonly HostPort[]): Sets {
+  const of = (wantsIPv6: boolean) =>
+    ends
+      .filter(({ host }) => isIPv6(host) === wantsIPv6)
+      .map(({ host, port }) => `${addressText(host)} . ${portText(port)}`);
+  return { ends4: new Set(of(false)), ends6: new Set(of(true)) };
+}
+
+/** `holdsQueries`: DNS is redirected by this table, so it waits, too, while the agent is away. */
+export function captureTable(rules: NamespaceRules, targets: Sets, holdsQueries: boolean): Table {
+  const { isCapturing, guardedPorts, hostAddresses, resolvers } = rules;
+  const hasNames = isCapturing && resolvers.length > 0;
+  const redirect = (match: string) => `${SYN} ${match} redirect to :${CAPTURE_PORT}`;
+  const chains = [
+    chain("output", REDIRECTING, [
+      redirect("ip daddr . tcp dport @ends4"),
+      redirect("ip6 daddr . tcp dport @ends6"),
+      hasNames ? redirect(`ip daddr ${NAMES_BLOCK}`) : "",
+      hasNames ? redirect(`ip6 daddr ${NAMES_PREFIX_IPV6}/96`) : "",
+    ]),
+    chain("input", "type filter hook input priority -10", [
+      ...waitForSocket(`tcp dport ${CAPTURE_PORT} ${SYN}`),
+      ...(hasNames && holdsQueries ? waitForSocket(`tcp dport ${DNS_PORTS} ${SYN}`) : []),
+      ...(hasNames && holdsQueries ? waitForSocket(`udp dport ${DNS_PORTS}`) : []),
+      "iif != lo tcp dport @guarded ip saddr != @host4 reject with tcp reset",
+      "iif != lo tcp dport @guarded ip6 saddr != @host6 reject with tcp reset",
+    ]),
+    hasNames && holdsQueries ? dnsChains(resolvers) : "",
+  ];
+  const hosts = hostAddresses.map(addressText);
+  const sets = {
+    ...(isCapturing ? targets : endSets([])),
+    host4: new Set(hosts.filter((each) => !isIPv6(each))),
+    host6: new Set(hosts.filter((each) => isIPv6(each))),
+    guarded: new Set(guardedPorts.map(portText)),
+  };
+  return { name: TABLES.capture, chains: chains.join(""), sets };
+}
+
+/** The system removes this table when the process that has loaded it ends, however it ends. */
+export function ownedDnsTable(resolvers: readonly string[]): string {
+  return `table inet ${TABLES.dns} {\nflags owner\n${dnsChains(resolvers)}}\n`;
+}
+
+/** kube-proxy gives callers of a NodePort the node's address, so they are stopped before that. */
+export function guardTable(ends: readonly HostPort[]): Table {
+  const chains = chain("postrouting", "type filter hook postrouting priority 90", [
+    "ip daddr . tcp dport @ends4 fib saddr type != local drop",
+    "ip6 daddr . tcp dport @ends6 fib saddr type != local drop",
+  ]);
+  return { name: TABLES.guard, chains, sets: endSets(ends) };
+}
+
+/** Succeeds whether or not the table exists. */
+export function removal(name: string): string {
+  return `table inet ${name}\ndelete table inet ${name}\n`;
+}
+
+/** `stamp` tells this load from those of other processes. */
+export function wholeTable({ name, chains, sets }: Table, stamp: number): string {
+  const declared = Object.entries(sets).map(([set, elements]) => {
+    const listed = elements.size === 0 ? "" : `elements = { ${[...elements]} }\n`;
+    return `set ${set} {\ntype ${SET_TYPES[set]}\n${listed}}\n`;
+  });
+  const stamped = `set stamp {\ntype mark\nelements = { ${stamp} }\n}\n`;
+  return `${removal(name)}table inet ${name} {\n${stamped}${declared.join("")}${chains}}\n`;
+}
+
+/**
+ * The commands that lead from one table to the other; they fail unless it has the stamp. "" if there is no
+ * difference, and undefined if more than elements differs.
+ */
+export function tableChanges(from: Table, to: Table, stamp: number): string | undefined {
+  if (from.chains !== to.chains) return undefined;
+  const command = (verb: string, set: string, elements: readonly unknown[]) =>
+    elements.length === 0 ? "" : `${verb} element inet ${to.name} ${set} { ${elements} }\n`;
+  const changes = Object.entries(to.sets).map(([set, elements]) => {
+    const { removed, added } = difference(from.sets[set] ?? new Set(), elements);
+    return command("delete", set, removed) + command("add", set, added);
+  });
+  if (changes.every((each) => each === "")) return "";
+  return command("delete", "stamp", [stamp]) + command("add", "stamp", [stamp]) + changes.join("");
+}
+
+interface Difference {
+  readonly to: ReadonlySet<string>;
+  readonly removed: readonly string[];
+  readonly added: readonly string[];
+}
+
+/** All namespaces share their sets of targets. */
+const differences = new WeakMap<ReadonlySet<string>, Difference>();
+
+function difference(from: ReadonlySet<string>, to: ReadonlySet<string>): Difference {
+  if (from === to) return { to, removed: [], added: [] };
+  const known = differences.get(from);
+  if (known?.to === to) return known;
+  const removed = [...from].filter((each) => !to.has(each));
+  const found = { to, removed, added: [...to].filter((each) => !from.has(each)) };
+  differences.set(from, found);
+  return found;
+}
+
+/** While nobody listens, the packet is dropped instead of refused, and the caller sends it again. */
+function waitForSocket(match: string): string[] {
+  return [`iif lo ${match} socket transparent 0 accept`, `iif lo ${match} drop`];
+}
+
+function dnsChains(resolvers: readonly string[]): string {
+  const redirects = resolvers.slice(0, RESOLVERS_MAX).flatMap((address, index) => {
+    const to = `${isIPv6(address) ? "ip6" : "ip"} daddr ${addressText(address)}`;
+    const redirect = `redirect to :${FIRST_DNS_PORT + index}`;
+    return [`${to} udp dport 53 ${redirect}`, `${to} tcp dport 53 ${SYN} ${redirect}`];
+  });
+  const isForwarded = `meta mark ${FORWARDING_MARK}`;
+  // A query from a port that a forwarded one has just used would otherwise follow it, past the agent.
+  const apart = `${isForwarded} ct original zone set ${FORWARDING_ZONE}`;
+  return (
+    chain("forwarded", "type filter hook output priority -300", [apart]) +
+    chain("dns", REDIRECTING, [`${isForwarded} accept`, ...redirects])
+  );
+}
+
+function chain(name: string, hook: string, rules: readonly string[]): string {
+  return `chain ${name} {\n${[hook, ...rules].filter((line) => line !== "").join("\n")}\n}\n`;
+}
+
+function addressText(address: string): string {
+  if (typeof address === "string" && isIP(address) !== 0 && !address.includes("%")) return address;
+  throw new Error(`${JSON.stringify(address)} is not an IP address`);
+}
+
+function portText(port: number): string {
+  if (Number.isInteger(port) && port >= 1 && port <= 65_535) return String(port);
+  throw new Error(`${JSON.stringify(port)} is not a port`);
+}
