@@ -35,6 +35,8 @@ export interface AgentPlace {
   readonly namespace?: string;
   readonly zone: string;
   readonly gates: Gates;
+  /** Makes it serve Gateways, at this address on loopback. */
+  readonly gatewayHost?: string | undefined;
   /** HOST:PORT of the agents that it joins. */
   readonly seeds: readonly string[];
 }
@@ -65,6 +67,10 @@ export class AgentProcess {
     this.node = place.node;
     this.id = place.id;
     this.name = place.name ?? `n${place.node}`;
+  }
+
+  get gatewayHost(): string | undefined {
+    return this.#place.gatewayHost;
   }
 
   get pid(): number | undefined {
@@ -99,7 +105,7 @@ export class AgentProcess {
     const line = await this.#readyLine(child);
     const field = (key: string) => new RegExp(`\\b${key}=(\\S+)`).exec(line)?.[1] ?? "";
     const port = (key: string) => Number(field(key).split(":").at(-1));
-    await this.#place.gates.control.open(port("bind"));
+    await this.#place.gates.control.open(port("bind"), this.#place.gatewayHost);
     await this.#place.gates.link.open(port("link"));
     const client = new AgentClient(join(this.#place.folder, `${this.name}.sock`));
     const life = { proxy: field("proxy"), client, over: over.signal, isPaused: false };
@@ -167,11 +173,17 @@ export class AgentProcess {
   }
 
   #arguments(): string[] {
-    const { folder, namespace, zone, gates, seeds } = this.#place;
+    const { folder, namespace, zone, gates, seeds, gatewayHost } = this.#place;
     return [
       ...["agent", "--name", this.name, "--identity", join(folder, `${this.name}.id`)],
       ...["--data-dir", this.#dataDir, "--socket", join(folder, `${this.name}.sock`)],
-      ...["--bind", MODE.bind, "--advertise", gates.control.address],
+      ...[
+        "--bind",
+        gatewayHost ? `${gatewayHost}:0` : MODE.bind,
+        "--advertise",
+        gates.control.address,
+      ],
+      ...(gatewayHost === undefined ? [] : ["--label", "gateway=true"]),
       ...["--link-bind", MODE.bind, "--link-advertise", gates.link.address],
       ...["--http-proxy", MODE.bind, "--admin", MODE.admin, "--dns", MODE.dns],
       ...["--zone", zone, "--drain-timeout", DRAIN, "--log-level", "warn"],

@@ -125,7 +125,12 @@ export class Relay {
       resetSocket(socket);
       return;
     }
-    const far = connect({ host: HOST, port: target, noDelay: true, allowHalfOpen: true });
+    const far = connect({
+      host: gate.targetHost,
+      port: target,
+      noDelay: true,
+      allowHalfOpen: true,
+    });
     far.on("error", () => {
       if (far.connecting) resetSocket(socket);
     });
@@ -148,6 +153,7 @@ export class RelayGate {
   readonly node: number;
   /** The agent's own port; undefined while it is down. */
   target: number | undefined;
+  targetHost = HOST;
   readonly #onSocket: (socket: Socket, gate: RelayGate) => void;
   #server: Server | undefined;
   #port = 0;
@@ -178,7 +184,8 @@ export class RelayGate {
     this.shut();
   }
 
-  async open(target: number): Promise<void> {
+  async open(target: number, host = HOST): Promise<void> {
+    this.targetHost = host;
     this.target = target;
     if (this.#server === undefined) await this.#listen();
   }

@@ -49,6 +49,9 @@ export interface EdgeProfile {
   /** Of successful calls, and of those that the caller gave up. */
   readonly times: Sample;
   readonly canceled: Sample;
+  /** Of calls to actors: how many keys they had, and the calls of the busiest one. */
+  readonly keys: number;
+  readonly hottest: number;
 }
 
 /** Requests of `from` that called both services, and those in which the calls overlapped. */
@@ -122,6 +125,8 @@ export const readProfile = row<Profile>({
       survived: count,
       times: row<Sample>(sample),
       canceled: row<Sample>(sample),
+      keys: or(count, 0),
+      hottest: or(count, 0),
     }),
     ROWS_MAX,
   ),

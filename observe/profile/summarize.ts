@@ -94,6 +94,7 @@ function edgesOf(sent: readonly Sent[], visits: readonly JoinedVisit[]): EdgePro
         calls.filter(is).map((call) => call.record.durationMs),
         EDGE_VALUES,
       );
+    const byKey = Map.groupBy(record.kind === "actor" ? records : [], ({ key }) => key);
     return {
       from,
       to: record.service,
@@ -110,6 +111,8 @@ function edgesOf(sent: readonly Sent[], visits: readonly JoinedVisit[]): EdgePro
       survived: countOf(hit.get(edge) ?? [], ({ status }) => status < 500),
       times: timesOf(isGood),
       canceled: timesOf((call) => call.record.outcome === "canceled"),
+      keys: byKey.size,
+      hottest: Math.max(0, ...[...byKey.values()].map(({ length }) => length)),
     };
   });
 }
@@ -142,6 +145,11 @@ function overlapsOf(visits: readonly JoinedVisit[]): Overlap[] {
   return [...pairs.values()];
 }
 
+/** Calls to actors outside a trace are only sampled, so their records do not show a rate. */
+function isModelled({ record: { kind, destination, traceparent } }: Sent): boolean {
+  return kind === "actor" ? traceparent !== null : kind === "http" && destination === "mesh";
+}
+
 /** Of the last `lastMs`, or of as much as both buffers reach back. */
 export function profileOf(
   visits: Kept<Visit>,
@@ -156,12 +164,10 @@ export function profileOf(
     visits.isFull ? earliest(visits.items.map(({ atMs, ms }) => atMs + ms)) : 0,
     sent.isFull ? earliest(sent.items.map(({ record }) => endOf(record))) : 0,
   );
-  const http = sent.items.filter(
-    ({ record }) => record.kind === "http" && record.destination === "mesh",
-  );
-  const recent = http.filter(({ record }) => endOf(record) >= fromMs);
+  const calls = sent.items.filter(isModelled);
+  const recent = calls.filter(({ record }) => endOf(record) >= fromMs);
   // The calls of a request that began earlier may have been dropped.
-  const served = join(visits.items, http).filter(({ atMs }) => atMs >= fromMs);
+  const served = join(visits.items, calls).filter(({ atMs }) => atMs >= fromMs);
   const byService = [...Map.groupBy(served, ({ service }) => service)];
   const size = Math.min(SERVICE_VALUES_MAX, Math.floor(VALUES_MAX / byService.length));
   const services = byService.map(([service, own]) => serviceOf(service, own, size));

@@ -1,6 +1,8 @@
 /** Describes a mesh from the profiles of its hosts. What they cannot show is written as a guess. */
-import { DEFAULT_NAMESPACE } from "../../core/names.ts";
+import { actorTypeOf } from "../../core/actors/definition.ts";
+import { DEFAULT_NAMESPACE, isActorService } from "../../core/names.ts";
 import type { PolicyObject } from "../../core/policy.ts";
+import type { ServiceKey } from "../../core/types.ts";
 import { listNames } from "../../observe/format.ts";
 import type { MeshProfile } from "../../observe/profile/contract.ts";
 import {
@@ -10,8 +12,9 @@ import {
   type MeshSpec,
   type ServiceSpec,
 } from "../files/mesh-schema.ts";
+import { actorSpecOf } from "./actor-types.ts";
 import { type RuleRequest, ruleRequests } from "./rule-requests.ts";
-import { Distribution, ENOUGH, findWorkers, rounded, sum } from "./samples.ts";
+import { Distribution, ENOUGH, findWorkers, percent, rounded, sum } from "./samples.ts";
 import { type Edge, Traffic } from "./traffic.ts";
 
 export interface Inferred {
@@ -34,11 +37,16 @@ const ONE_WAY_MS_MIN = 0.05;
 /** Calls that were given up within this share of their median time met a timeout. */
 const TIMEOUT_SPREAD = 0.05;
 
-const percent = (share: number): string => `${rounded(100 * Math.min(1, share))}%`;
 const total = (edges: readonly Edge[], field: "calls" | "joined" | "perSecond"): number =>
   sum(edges, (edge) => edge[field]);
 const meanMsOf = (edges: readonly Edge[]): number =>
   new Distribution(edges.map(({ times }) => times)).meanMs;
+
+/** "NAMESPACE/NAME" of a service or an actor type. */
+function nameOf(key: string): string {
+  const name = isActorService(key) ? actorTypeOf(key as ServiceKey) : key;
+  return name.includes("/") ? name : `${DEFAULT_NAMESPACE}/${name}`;
+}
 
 function groupsOf(
   edges: readonly Edge[],
@@ -77,14 +85,20 @@ class Inference {
     this.#rules = ruleRequests(policies);
     this.traffic = new Traffic(profile.profiles);
     const offered = profile.services.filter(({ hosts }) => hosts.length > 0);
-    const carried = offered.filter(({ protocol }) => CARRIED.includes(protocol));
+    const carried = offered.filter(({ key, protocol }) =>
+      protocol === "actor" ? this.traffic.to(key).length > 0 : CARRIED.includes(protocol),
+    );
     this.#listed = new Map(carried.map((service) => [service.key, service]));
     const namespaces = [...Map.groupBy(carried, ({ key }) => key.split("/")[0] as string)];
     const [largest] = namespaces.sort(([, one], [, other]) => other.length - one.length);
     this.#namespace = largest?.[0] ?? DEFAULT_NAMESPACE;
-    const keys = (some: readonly Listed[]) => some.map(({ key }) => key);
+    const keys = (some: readonly Listed[]) => some.map(({ key }) => nameOf(key));
     this.#note(
-      "TCP services and actor types are left out",
+      "The time of these actor types includes waiting, and their own calls appear as clients",
+      keys(carried.filter(({ protocol }) => protocol === "actor")),
+    );
+    this.#note(
+      "TCP services, and actor types whose calls are in no trace, are left out",
       keys(offered.filter((each) => !carried.includes(each))),
     );
     const crowded = carried.filter(({ hosts }) => new Set(hosts).size < hosts.length);
@@ -142,7 +156,11 @@ class Inference {
   }
 
   #short(key: string): string {
-    return key.startsWith(`${this.#namespace}/`) ? key.slice(this.#namespace.length + 1) : key;
+    const name = nameOf(key);
+    // An actor type may have the name of a service.
+    const isTaken = name !== key && this.#listed.has(name);
+    const own = isTaken ? `${name}-actor` : name;
+    return own.startsWith(`${this.#namespace}/`) ? own.slice(this.#namespace.length + 1) : own;
   }
 
   #isGateway(rule: string): boolean {
@@ -181,7 +199,8 @@ class Inference {
   #request(edges: Group, usualTimeoutMs: number) {
     const { request = {} } = this.#rules.get(edges[0].rule) ?? {};
     const writes = sum(edges, (edge) => edge.writes) / total(edges, "calls");
-    const isFixed = "method" in request || this.#listed.get(edges[0].backend)?.protocol === "grpc";
+    const { protocol = "" } = this.#listed.get(edges[0].backend) ?? {};
+    const isFixed = "method" in request || ["grpc", "actor"].includes(protocol);
     return {
       ...request,
       ...(writes > 0 && !isFixed && { writes: percent(writes) }),
@@ -211,6 +230,7 @@ class Inference {
   }
 
   #service({ key, hosts, protocol, port }: Listed): ServiceSpec {
+    if (protocol === "actor") return actorSpecOf(hosts, this.traffic.to(key));
     const served = this.traffic.served(key);
     const place = {
       hosts: [...new Set(hosts)].sort(),

@@ -17,6 +17,10 @@ export function rounded(value: number): number {
   return Number(value.toPrecision(value < 10 ? 2 : 3));
 }
 
+export function percent(share: number): string {
+  return `${rounded(100 * Math.min(1, share))}%`;
+}
+
 export class Distribution {
   readonly count: number;
   readonly #values: readonly { readonly ms: number; readonly weight: number }[];
@@ -45,14 +49,14 @@ export class Distribution {
 
   /** As few percentiles as describe it within a tenth; a cache needs more than p50 and p99. */
   percentiles(scale: number): Record<string, string> {
-    const at = (percent: number) => Math.max(MS_MIN, scale * this.quantileMs(percent / 100));
-    const x = (percent: number) => normalQuantile(percent / 100);
+    const at = (rank: number) => Math.max(MS_MIN, scale * this.quantileMs(rank / 100));
+    const x = (rank: number) => normalQuantile(rank / 100);
     const points = [1, 50, 99];
-    const missOf = (percent: number) => {
-      const low = points.findLast((point) => point <= percent) as number;
-      const high = points.find((point) => point > percent) as number;
-      const way = (x(percent) - x(low)) / (x(high) - x(low));
-      return Math.abs(Math.log(at(percent) / at(low)) - way * Math.log(at(high) / at(low)));
+    const missOf = (rank: number) => {
+      const low = points.findLast((point) => point <= rank) as number;
+      const high = points.find((point) => point > rank) as number;
+      const way = (x(rank) - x(low)) / (x(high) - x(low));
+      return Math.abs(Math.log(at(rank) / at(low)) - way * Math.log(at(high) / at(low)));
     };
     while (points.length < POINTS_MAX) {
       const misses = Array.from({ length: 97 }, (_, step) => missOf(step + 2));
@@ -60,9 +64,7 @@ export class Distribution {
       points.push(misses.indexOf(Math.max(...misses)) + 2);
       points.sort((one, other) => one - other);
     }
-    return Object.fromEntries(
-      points.map((percent) => [`p${percent}`, `${rounded(at(percent))}ms`]),
-    );
+    return Object.fromEntries(points.map((rank) => [`p${rank}`, `${rounded(at(rank))}ms`]));
   }
 }
 

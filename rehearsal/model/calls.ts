@@ -1,5 +1,6 @@
 /** How a modelled application calls a service through its agent: by HTTP, by gRPC, or as an actor. */
 import { CallTarget } from "../../core/actors/call.ts";
+import { traceOf } from "../../core/actors/call-trace.ts";
 import { PromiseCall } from "../../core/actors/promise-call.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { RawHeaders, ResponseHead } from "../../core/http/message.ts";
@@ -178,6 +179,7 @@ function callActor(agent: SimAgent, service: Service, flight: Flight, done: Done
   );
   made.startedAt = now;
   made.workload = call.workload ?? "";
+  made.trace = traceOf(flight.parent?.traceparent);
   agent.node.actors.router.call(made);
   // Its deadline ends it.
   return () => undefined;

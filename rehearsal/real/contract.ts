@@ -2,13 +2,20 @@
 import type { Service } from "../mesh.ts";
 import type { Condition } from "../model/instance.ts";
 
-/** The first message. The process answers with the port of each service on 127.0.0.1, by name. */
-export interface Setup {
-  /** HOST:PORT of the agent's proxy. */
-  readonly proxy: string;
+/** The first message. The process answers with the port of each service on 127.0.0.1, by name, once it also hosts its actor types. */
+export interface Setup extends Entrance {
   readonly own: readonly Service[];
-  /** HOST:PORT under which each service of the mesh is called, by name. */
-  readonly authorities: Readonly<Record<string, string>>;
+  /** All services of the mesh, by name. */
+  readonly services: ReadonlyMap<string, Service>;
+}
+
+/** How programs reach the agent of their host. */
+export interface Entrance {
+  /** HOST:PORT of its proxy. */
+  readonly proxy: string;
+  readonly socket: string;
+  /** The address of its Gateways. */
+  readonly gatewayHost: string | undefined;
 }
 
 export type Ports = Readonly<Record<string, number>>;

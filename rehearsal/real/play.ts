@@ -7,21 +7,21 @@ import { inputError } from "../files/mesh-file.ts";
 import type { HostVerb, Step } from "../files/phrases.ts";
 import type { Scenario } from "../files/scenario-file.ts";
 import type { Client, Mesh } from "../mesh.ts";
+import { inForce } from "../model/policies.ts";
 import { type Outcome, type Scores, scoresOf } from "../score.ts";
-import { authoritiesOf, type RealHost } from "./real-host.ts";
+import { Caller } from "./caller.ts";
+import { gatewayPortOf } from "./gateways.ts";
+import type { RealHost } from "./real-host.ts";
 import type { RealMesh } from "./real-mesh.ts";
-import { send } from "./send.ts";
 
 const HOSTS_MAX = 12;
 const DRAIN_MS_MAX = 10_000;
 
 /** Throws if a real run would leave something out. */
-export function checkReal({ hosts, services, clients, policies }: Mesh, { steps }: Scenario): void {
+export function checkReal({ hosts, policies }: Mesh, { steps }: Scenario): void {
   const lacks = Object.entries({
     "a system without /proc": !Dialers.isPossible,
     [`more than ${HOSTS_MAX} hosts`]: hosts.length > HOSTS_MAX,
-    "gRPC services and actors": [...services.values()].some(({ protocol }) => protocol !== "http"),
-    Gateways: clients.some(({ call }) => call.gateway !== undefined),
     "access policies": policies.some(({ kind }) => kind === "AccessPolicy"),
     "killing or scaling instances": steps.some(
       (step) => step.on === "service" && ["kill", "scale"].includes(step.verb),
@@ -63,18 +63,20 @@ async function begin(real: RealMesh, step: Step): Promise<() => unknown> {
   return () => undos.map((undo) => undo());
 }
 
-function sender(real: RealMesh, { name, call, via }: Client) {
-  const authority = authoritiesOf(real.mesh)[call.to] as string;
+function sender(real: RealMesh, caller: Caller, { name, call, via }: Client) {
+  const { policies, namespace } = real.mesh;
+  const gatewayPort = gatewayPortOf(call, inForce(policies, namespace), namespace);
   const entrances = real.hosts.filter((host) => via.includes(host.name));
   return async (key: number, outcome: Outcome): Promise<void> => {
-    const open = entrances.flatMap(({ proxy }) => proxy ?? []);
-    const proxy =
-      entrances[drawBelow(key, 0, entrances.length)]?.proxy ?? open[drawBelow(key, 1, open.length)];
+    const open = entrances.flatMap(({ entrance }) => entrance ?? []);
+    const entrance =
+      entrances[drawBelow(key, 0, entrances.length)]?.entrance ??
+      open[drawBelow(key, 1, open.length)];
     const startedAt = performance.now();
-    if (proxy === undefined) outcome.cause = `${name}: no host to enter by`;
+    if (entrance === undefined) outcome.cause = `${name}: no host to enter by`;
     else {
       const isWrite = drawFloat(mix(key, 1), 1) < call.writes;
-      outcome.cause = await send(call, { proxy, authority, isWrite });
+      outcome.cause = await caller.send(call, entrance, { isWrite, gatewayPort });
     }
     outcome.tookMs = performance.now() - startedAt;
   };
@@ -86,12 +88,13 @@ export async function playForReal(
   seed: number,
 ): Promise<Scores> {
   const { beforeMs, forMs, afterMs, steps } = scenario;
+  await using caller = new Caller(real.mesh.services);
   const startedAt = performance.now();
   const until = (ms: number) => sleep(Math.max(0, startedAt + ms - performance.now()));
   const outcomes: Outcome[] = [];
   const answers: Promise<void>[] = [];
   const traffic = real.mesh.clients.flatMap((client) => {
-    const sendOne = sender(real, client);
+    const sendOne = sender(real, caller, client);
     return arrivals(client, scenario, seed).map(async (stream) => {
       for (const { us, key } of stream) {
         if (startedAt + us / 1_000 > performance.now()) await until(us / 1_000);

@@ -4,14 +4,7 @@ import { once } from "node:events";
 import type { AgentProcess, AgentRun } from "../../lab/real/agent-process.ts";
 import type { Mesh } from "../mesh.ts";
 import { conditionOf, type Trouble } from "../model/instance.ts";
-import type { Change, Ports, Setup } from "./contract.ts";
-
-export function authoritiesOf({ services }: Mesh): Setup["authorities"] {
-  const named = [...services.values()].map(({ name, key, port }) => {
-    return [name, `${key.split("/").reverse().join(".")}.mesh:${port}`];
-  });
-  return Object.fromEntries(named);
-}
+import type { Change, Entrance, Ports, Setup } from "./contract.ts";
 
 export class RealHost {
   readonly name: string;
@@ -30,8 +23,9 @@ export class RealHost {
   }
 
   /** Undefined while clients would avoid the host. */
-  get proxy(): string | undefined {
-    return this.agent.life?.isPaused === false ? this.agent.life.proxy : undefined;
+  get entrance(): Entrance | undefined {
+    const { life } = this.agent;
+    return life?.isPaused === false ? this.#entranceOf(life) : undefined;
   }
 
   start(): Promise<void> {
@@ -75,17 +69,23 @@ export class RealHost {
     this.#applications?.send({ service, condition } satisfies Change, () => undefined);
   }
 
-  async #startApplications({ proxy, client }: AgentRun): Promise<void> {
-    const own = [...this.#mesh.services.values()].filter(({ hosts }) => hosts.includes(this.name));
+  #entranceOf({ proxy, client }: AgentRun): Entrance {
+    return { proxy, socket: client.socket, gatewayHost: this.agent.gatewayHost };
+  }
+
+  async #startApplications(life: AgentRun): Promise<void> {
+    const { services } = this.#mesh;
+    const own = [...services.values()].filter(({ hosts }) => hosts.includes(this.name));
     const child = fork(this.#program, { serialization: "advanced", execArgv: [] });
     this.#applications = child;
-    child.send({ proxy, own, authorities: authoritiesOf(this.#mesh) } satisfies Setup);
+    child.send({ ...this.#entranceOf(life), own, services } satisfies Setup);
     const [ports] = (await Promise.race([once(child, "message"), once(child, "exit")])) as [Ports];
     if (child.exitCode !== null || child.killed) throw new Error(`${this.#program} has ended`);
     for (const service of this.#troubles.keys()) this.#tell(service);
-    for (const { key, name, port } of own) {
-      const body = { ports: [{ port: ports[name], servicePort: port }] };
-      await client.request("PUT", `/v1/services/${key}/${this.agent.name}`, { body });
+    for (const { key, name, port, protocol } of own) {
+      if (protocol === "actor") continue;
+      const body = { protocol, ports: [{ port: ports[name], servicePort: port }] };
+      await life.client.request("PUT", `/v1/services/${key}/${this.agent.name}`, { body });
     }
   }
 }

@@ -16,6 +16,7 @@ import { issueIdentity } from "../../transport/identity/issue.ts";
 import type { Mesh } from "../mesh.ts";
 import { inForce } from "../model/policies.ts";
 import { planOf } from "../run.ts";
+import { loopbackAddress, withMovedGateways } from "./gateways.ts";
 import { RealHost } from "./real-host.ts";
 
 const SEEDS = 3;
@@ -63,7 +64,7 @@ export class RealMesh implements AsyncDisposable {
     await first?.start();
     const { policies, namespace } = this.mesh;
     if (policies.length > 0) {
-      const body = { objects: inForce(policies, namespace) };
+      const body = { objects: inForce(policies, namespace).map(withMovedGateways) };
       await this.client.request("PUT", `/v1/policies?namespace=${namespace}`, { body });
     }
     for (const host of others) await host.start();
@@ -114,11 +115,25 @@ export class RealMesh implements AsyncDisposable {
       const labelOf = (names: readonly string[], at: number) =>
         names.every(isLabel) ? (names[at] as string) : `n${at}`;
       const [name, zone] = [labelOf(mesh.hosts, node), labelOf(zoneNames, this.#zones[node] ?? 0)];
-      const rights = { services: ["*/*"], policies: ["*/*"] };
+      const rights = { services: ["*/*"], policies: ["*/*"], gateways: ["*/*"] };
       const { bundle, id } = issueIdentity({ dir, passphrase: undefined, name, zone, ...rights });
       writeFileSync(join(folder, `${name}.id`), bundle, { mode: 0o600 });
       const seeds = allGates.slice(0, Math.min(node, SEEDS)).map(({ control }) => control.address);
-      const place = { folder, node, id, name, zone, gates, seeds, namespace: mesh.namespace };
+      const isEntrance = mesh.clients.some(
+        ({ call, via }) => call.gateway && via.includes(mesh.hosts[node] as string),
+      );
+      const gatewayHost = isEntrance ? loopbackAddress() : undefined;
+      const place = {
+        folder,
+        node,
+        id,
+        name,
+        zone,
+        gates,
+        seeds,
+        gatewayHost,
+        namespace: mesh.namespace,
+      };
       this.hosts.push(
         new RealHost(mesh.hosts[node] as string, new AgentProcess(place), mesh, program),
       );
@@ -128,8 +143,11 @@ export class RealMesh implements AsyncDisposable {
   async #isFormed(): Promise<boolean> {
     const wanted = [...this.mesh.services.values()].flatMap(({ hosts }) => hosts).length;
     const counts = this.hosts.map(async ({ agent }) => {
-      const services = await agent.life?.client.request("GET", "/v1/services");
-      return (services as { instances: unknown[] }[]).flatMap(({ instances }) => instances).length;
+      const list = async (path: string, field: string) => {
+        const rows = (await agent.life?.client.request("GET", path)) as Record<string, unknown[]>[];
+        return rows.flatMap((row) => row[field]).length;
+      };
+      return (await list("/v1/services", "instances")) + (await list("/v1/actors", "hosts"));
     });
     return (await Promise.all(counts)).every((count) => count >= wanted);
   }

@@ -1,21 +1,25 @@
-/** The applications of one host as real HTTP servers that do what the mesh file says. */
+/** The applications of one host as real servers and actors that do what the mesh file says. */
 import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import * as http2 from "node:http2";
+import type { AddressInfo, Server } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { connect } from "../../agent/client/connect.ts";
 import type { Call, Service } from "../mesh.ts";
 import type { Condition } from "../model/instance.ts";
+import { actorTypeFor, Caller, EMPTY_MESSAGE } from "./caller.ts";
 import type { Change, Setup } from "./contract.ts";
-import { send } from "./send.ts";
 
 class StandIn {
   #condition: Condition = { slowness: 1, failing: 0, isHanging: false, isDown: false };
   readonly #service: Service;
   readonly #setup: Setup;
+  readonly #caller: Caller;
   readonly #waiting: (() => void)[] = [];
   #busy = 0;
 
-  constructor(service: Service, setup: Setup) {
+  constructor(service: Service, setup: Setup, caller: Caller) {
+    this.#caller = caller;
     this.#service = service;
     this.#setup = setup;
   }
@@ -25,17 +29,36 @@ class StandIn {
     this.#admit();
   }
 
+  /** Resolves with whether the request has succeeded. */
+  async serve(traceparent?: unknown): Promise<boolean> {
+    await new Promise<void>((resolve) => this.#admit(resolve));
+    const isGood = await this.#work(this.#service.passesTrace ? String(traceparent) : undefined);
+    this.#busy -= 1;
+    this.#admit();
+    return isGood;
+  }
+
   async listen(): Promise<number> {
-    const server = createServer({ keepAliveTimeout: 0 }, async (request, response) => {
-      const { traceparent } = request.resume().headers;
-      await new Promise<void>((resolve) => this.#admit(resolve));
-      const isGood = await this.#work(this.#service.passesTrace ? String(traceparent) : undefined);
-      response.writeHead(isGood ? 200 : 500).end();
-      this.#busy -= 1;
-      this.#admit();
-    });
+    const server = this.#service.protocol === "grpc" ? this.#grpcServer() : this.#httpServer();
     await once(server.listen(0, "127.0.0.1"), "listening");
     return (server.address() as AddressInfo).port;
+  }
+
+  #httpServer(): Server {
+    return createServer({ keepAliveTimeout: 0 }, async (request, response) => {
+      const isGood = await this.serve(request.resume().headers["traceparent"]);
+      response.writeHead(isGood ? 200 : 500).end();
+    });
+  }
+
+  #grpcServer(): Server {
+    return http2.createServer(async (request, response) => {
+      const isGood = await this.serve(request.resume().headers["traceparent"]);
+      if (response.stream.destroyed) return;
+      response.writeHead(200, { "content-type": "application/grpc" });
+      response.addTrailers({ "grpc-status": isGood ? "0" : "13" });
+      response.end(EMPTY_MESSAGE);
+    });
   }
 
   #admit(...starts: (() => void)[]): void {
@@ -62,19 +85,28 @@ class StandIn {
   }
 
   async #call(call: Call, traceparent: string | undefined): Promise<boolean> {
-    const { proxy, authorities } = this.#setup;
-    const [authority, isWrite] = [authorities[call.to] as string, Math.random() < call.writes];
-    const cause = await send(call, { proxy, authority, isWrite, traceparent });
+    const isWrite = Math.random() < call.writes;
+    const cause = await this.#caller.send(call, this.#setup, { isWrite, traceparent });
     return cause === undefined || call.isOptional;
   }
 }
 
 process.once("message", async (setup: Setup) => {
-  const standIns = new Map(setup.own.map((service) => [service.name, new StandIn(service, setup)]));
+  const { own, services, socket } = setup;
+  const caller = new Caller(services);
+  const standIns = new Map(
+    own.map((service) => [service.name, new StandIn(service, setup, caller)]),
+  );
+  const standInOf = ({ name }: Service) => standIns.get(name) as StandIn;
   process.on("message", ({ service, condition }: Change) =>
     standIns.get(service)?.change(condition),
   );
-  const ports = [...standIns].map(async ([name, standIn]) => [name, await standIn.listen()]);
+  const { types = [], servers = [] } = Object.groupBy(own, ({ protocol }) =>
+    protocol === "actor" ? "types" : "servers",
+  );
+  const actors = types.map((type) => actorTypeFor(type, () => standInOf(type).serve()));
+  if (actors.length > 0) await connect({ socket, actors, onProblem() {} });
+  const ports = servers.map(async (service) => [service.name, await standInOf(service).listen()]);
   process.send?.(Object.fromEntries(await Promise.all(ports)));
 });
 process.on("disconnect", () => process.exit());

@@ -1,9 +1,8 @@
 /**
- * `npm run fidelity [-- --runs N --at-once N]`: captures a real shop, predicts ten scenarios from that
+ * `npm run fidelity [-- --runs N --only TEXT]`: captures a real shop, predicts scenarios from that
  * file, and compares each prediction with real runs that have the same arrivals. Exits with 1 if one is
- * missed. It takes ten minutes, and needs an idle machine.
+ * missed. It takes a quarter of an hour, and needs an idle machine.
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { formatTable } from "../../cli/text-table.ts";
 import type { PolicyObject } from "../../core/policy.ts";
@@ -19,10 +18,10 @@ import { describeRange, percent } from "../../rehearsal/report/words.ts";
 import { run } from "../../rehearsal/run.ts";
 import type { Scores } from "../../rehearsal/score.ts";
 import { type ClientSummary, clientsOf } from "../../rehearsal/summary.ts";
-import { SHOP, startShop } from "./real-shop.ts";
+import { SHOP, startShop, TILL } from "./real-shop.ts";
 
 /** The faults, the client that they hurt most, and whether they overload a service. */
-const CASES: readonly (readonly [string[], string, boolean])[] = [
+const ALL_CASES: readonly (readonly [string[], string, boolean])[] = [
   [["kill b"], "orders", false],
   [["freeze b"], "orders", false],
   [["power west"], "web", false],
@@ -33,35 +32,42 @@ const CASES: readonly (readonly [string[], string, boolean])[] = [
   [["hang payments@b"], "orders", false],
   [["kill b", "load orders 2x"], "orders", true],
   [["load orders 4x"], "orders", true],
+  [["fail checkout-next 100%"], "edge", false],
+  [["kill b"], "edge", false],
+  [["slow tax 10x"], "edge", false],
+  [["freeze c"], "edge", false],
+  [["slow basket 10x"], "edge", false],
 ];
 const POINTS_MAX = { usual: 0.03, overload: 0.1 };
 const P50_OFF_MAX = 0.15;
-/** Agents that start together would disturb each other's latencies. */
-const STAGGER_MS = 8_000;
 
 const { values } = parseArgs({
-  options: { runs: { type: "string", default: "5" }, "at-once": { type: "string", default: "5" } },
+  options: { runs: { type: "string", default: "5" }, only: { type: "string", default: "" } },
 });
 const seeds = Array.from({ length: Number(values.runs) }, (_, at) => at + 1);
-const scenarioOf = (faults: readonly string[], time = "30s") =>
-  readScenario({ do: faults, for: time, after: "0s" }, new Mesh(SHOP), [], []) as Scenario;
+const titleOf = (faults: readonly string[], client: string) => `${faults.join(", ")}: ${client}`;
+const CASES = ALL_CASES.filter(([faults, client]) => titleOf(faults, client).includes(values.only));
+const layoutOf = (client: string): MeshFile => (client === "edge" ? TILL : SHOP);
+const scenarioOf = (layout: MeshFile, faults: readonly string[], time = "30s") =>
+  readScenario({ do: faults, for: time, after: "0s" }, new Mesh(layout), [], []) as Scenario;
 
-/** Only what the shop's owners know is filled in: clients, the optional call, and the workers. */
-function withGuessesAnswered({ spec, policies }: MeshFile): MeshFile {
+/** Only what the shop's owners know is filled in: clients, timeouts, the optional call, and the workers. */
+function withGuessesAnswered({ spec, policies }: MeshFile, layout: MeshFile): MeshFile {
   const answered = JSON.stringify(spec.services, (key, value) => {
     if (key === "payments") return { ...value, workers: 2 };
-    const isReviews = (value as CallSpec | undefined)?.to === "reviews";
-    return isReviews ? { ...value, optional: true, timeout: "500ms" } : value;
+    const { to } = (value ?? {}) as Partial<CallSpec>;
+    if (to === "tax") return { ...value, timeout: "400ms" };
+    return to === "reviews" ? { ...value, optional: true, timeout: "500ms" } : value;
   });
   return {
     policies,
-    spec: { ...spec, clients: SHOP.spec.clients, services: JSON.parse(answered) },
+    spec: { ...spec, clients: layout.spec.clients, services: JSON.parse(answered) },
   };
 }
 
-async function captureShop(): Promise<MeshFile> {
-  await using real = await startShop();
-  await playForReal(real, scenarioOf([], "50s"), 0);
+async function captureShop(layout: MeshFile): Promise<MeshFile> {
+  await using real = await startShop(layout);
+  await playForReal(real, scenarioOf(layout, [], "50s"), 0);
   const profile = (await real.client.request(
     "GET",
     "/v1/mesh/profile?lastMs=50000",
@@ -72,33 +78,34 @@ async function captureShop(): Promise<MeshFile> {
     "k",
   );
   process.stderr.write(text);
-  return withGuessesAnswered(readMeshText(text, "captured"));
+  return withGuessesAnswered(readMeshText(text, "captured"), layout);
 }
 
-async function measureAll(): Promise<Scores[][]> {
-  const jobs = seeds.flatMap((seed) => CASES.map(([faults], at) => ({ faults, at, seed })));
-  const results = CASES.map((): Scores[] => []);
-  const work = async (lane: number) => {
-    await sleep(lane * STAGGER_MS);
-    for (let job = jobs.shift(); job !== undefined; job = jobs.shift()) {
-      process.stderr.write(`${job.faults.join(", ")}, seed ${job.seed}; ${jobs.length} more\n`);
-      await using real = await startShop();
-      results[job.at]?.push(await playForReal(real, scenarioOf(job.faults), job.seed));
-    }
-  };
-  await Promise.all(Array.from({ length: Number(values["at-once"]) }, (_, lane) => work(lane)));
-  return results;
+/** The runs of one scenario share the machine. All agents have started before any of them begins. */
+async function measure(layout: MeshFile, faults: readonly string[]): Promise<Scores[]> {
+  await using stack = new AsyncDisposableStack();
+  const meshes = await Promise.all(seeds.map(async () => stack.use(await startShop(layout))));
+  const scenario = scenarioOf(layout, faults);
+  return await Promise.all(meshes.map((real, at) => playForReal(real, scenario, at + 1)));
 }
 
 process.once("SIGINT", () => process.exit(130));
-const file = await captureShop();
-const measured = await measureAll();
+const layouts = [...new Set(CASES.map(([, client]) => layoutOf(client)))];
+const files = new Map(
+  await Promise.all(layouts.map(async (layout) => [layout, await captureShop(layout)] as const)),
+);
+const measured: Scores[][] = [];
+for (const [at, [faults, client]] of CASES.entries()) {
+  process.stderr.write(`${at + 1} of ${CASES.length}: ${titleOf(faults, client)}\n`);
+  measured.push(await measure(layoutOf(client), faults));
+}
 const rows = CASES.map(([faults, name, isOverload], at) => {
+  const file = files.get(layoutOf(name)) as MeshFile;
   const ofClient = (runs: readonly Scores[]) =>
     clientsOf(runs).find(({ client }) => client === name) as ClientSummary;
   const real = ofClient(measured[at] ?? []);
   const simulated = ofClient(
-    seeds.map((seed) => run({ file, scenario: scenarioOf(faults), seed })),
+    seeds.map((seed) => run({ file, scenario: scenarioOf(layoutOf(name), faults), seed })),
   );
   const points = Math.abs(Number(real.errors?.mean) - Number(simulated.errors?.mean));
   const misses = [
@@ -106,7 +113,7 @@ const rows = CASES.map(([faults, name, isOverload], at) => {
     !(Math.abs(Number(simulated.p50?.mean) / Number(real.p50?.mean) - 1) <= P50_OFF_MAX) && "p50",
   ];
   return {
-    title: `${faults.join(", ")}: ${name}`,
+    title: titleOf(faults, name),
     real,
     simulated,
     misses: misses.filter(Boolean).join(", "),

@@ -30,10 +30,39 @@ spec:
       backendRefs: [{ name: catalog, port: 80 }]
 `;
 
-export const SHOP = readMeshText(LAYOUT, "layout");
+/** Its till is behind a Gateway whose route splits the requests, and calls a gRPC service and an actor. */
+export const TILL_LAYOUT = `
+namespace: shop
+zones: { east: [a, b], west: [c] }
+network: { sameZone: 0ms, otherZone: 0ms }
+clients:
+  - { gateway: edge, host: shop.example, via: [a], rate: 10, timeout: 2s }
+services:
+  checkout: { hosts: [a, c], time: 0ms, calls: [tax, basket] }
+  checkout-next: { hosts: [b], time: 0ms, calls: [tax, basket] }
+  tax: { hosts: [b, c], time: 0ms, protocol: grpc }
+  basket: { hosts: [b, c], time: 0ms, actor: { keys: 100 } }
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: { name: edge }
+spec: { gatewayClassName: grapevine, listeners: [{ name: http, protocol: HTTP, port: 80 }] }
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: { name: checkout }
+spec:
+  parentRefs: [{ name: edge, port: 80 }]
+  hostnames: [shop.example]
+  rules:
+    - backendRefs: [{ name: checkout, port: 80, weight: 80 }, { name: checkout-next, port: 80, weight: 20 }]
+`;
 
-export async function startShop(): Promise<RealMesh> {
-  const real = new RealMesh(new Mesh(SHOP));
+export const SHOP = readMeshText(LAYOUT, "layout");
+export const TILL = readMeshText(TILL_LAYOUT, "layout");
+
+export async function startShop(layout = SHOP): Promise<RealMesh> {
+  const real = new RealMesh(new Mesh(layout));
   await real.start(fileURLToPath(new URL("shop.ts", import.meta.url)));
   return real;
 }

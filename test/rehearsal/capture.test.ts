@@ -127,3 +127,28 @@ spec:
   const again = new Pseudonyms("key").policy(orderOf(text).file.policies[0] ?? {});
   expect(captured.policies[0]?.["spec"]).toEqual(again["spec"]);
 });
+
+it("an actor type comes back if its calls are traced, and is named in a note if not", () => {
+  const withCart = (isTraced: boolean) =>
+    shop(
+      `traceparent: ${isTraced}, calls: [back, other]`,
+      "time: 20ms, actor: { keys: 200, hottest: 30% }",
+    );
+  const captured = captureOf(withCart(true));
+  const { services } = new Mesh(captured);
+  const [web, back] = [services.get("web"), services.get("back")] as [Service, Service];
+  expect(web.steps.map(callsOf)).toEqual([["back 0"], ["other 0"]]);
+  expect(back).toMatchObject({ protocol: "actor", hosts: ["b"] });
+  for (const ratio of [
+    quantileOf(back, 0.5) / 20_000,
+    quantileOf(web, 0.5) / 10_000,
+    back.keys / 200,
+    back.hottest / 0.3,
+  ]) {
+    expect(Math.abs(ratio - 1)).toBeLessThan(0.15);
+  }
+  expect(captured.text).not.toMatch(/\bk\d/);
+  expect(captureOf(withCart(false)).notes.join()).toContain(
+    "in no trace, are left out: default/back",
+  );
+});

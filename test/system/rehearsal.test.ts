@@ -1,11 +1,11 @@
 /** `sim capture` and `sim try --real` with real agents. */
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
 import { Mesh } from "../../rehearsal/mesh.ts";
 import { playForReal } from "../../rehearsal/real/play.ts";
 import { grapevine } from "../cli/terminal.ts";
-import { SHOP, startShop } from "../fidelity/real-shop.ts";
+import { SHOP, startShop, TILL_LAYOUT } from "../fidelity/real-shop.ts";
 import { Fleet } from "../integration/fleet.ts";
 import { orderOf } from "../rehearsal/fixture.ts";
 
@@ -56,4 +56,21 @@ it("--real shows with real agents that web needs the only instance of reviews", 
   const { out } = await grapevine(["sim", "try", ...args], { folder: process.cwd() });
   const { result, real } = JSON.parse(out);
   expect(Math.min(result.clients[0].errors.mean, real.clients[0].errors.mean)).toBeGreaterThan(0.8);
+}, 240_000);
+
+it("--real carries calls through a Gateway, by gRPC and to actors", async () => {
+  await using fleet = new Fleet();
+  const mesh = join(fleet.directory, "mesh.yaml");
+  const clients = "  - { to: tax, rate: 5 }\n  - { to: basket, rate: 5 }\nservices:";
+  writeFileSync(mesh, TILL_LAYOUT.replace("services:", clients));
+  const errorsUnder = async (fault: string) => {
+    const args = [mesh, fault, "--for", "4s", "--seeds", "1", "--real", "--json"];
+    const { out } = await grapevine(["sim", "try", ...args], { folder: fleet.directory });
+    const clients: { client: string; errors: { mean: number } }[] = JSON.parse(out).real.clients;
+    return clients
+      .filter(({ client, errors }) => client !== "all" && errors.mean > 0.5)
+      .map(({ client }) => client);
+  };
+  const failing = await Promise.all(["slow checkout 2x", "fail tax 100%"].map(errorsUnder));
+  expect(failing.map((names) => names.sort())).toEqual([[], ["edge", "tax"]]);
 }, 240_000);
