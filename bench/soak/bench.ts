@@ -6,6 +6,7 @@
  */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { HeapSpaceInfo } from "node:v8";
 import { type AgentProcess, Fleet } from "../../test/integration/fleet.ts";
 import { INSPECTED, Inspector } from "../../test/integration/inspector.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
@@ -23,7 +24,14 @@ const PAUSES_MS = {
   replacePolicy: 1_000,
   replaceAgent: 30_000,
 };
-const KINDS = ["heap after GC", "buffers after GC", "RSS"] as const;
+const KINDS = [
+  "heap after GC",
+  "buffers after GC",
+  "RSS",
+  "young generation",
+  "other spaces of V8",
+] as const;
+const MEMORY = `({ ...process.memoryUsage(), spaces: process.getBuiltinModule("v8").getHeapSpaceStatistics() })`;
 
 interface Sample {
   readonly minute: number;
@@ -34,14 +42,24 @@ interface Sample {
 async function measure(agent: AgentProcess, snapshot: string | undefined): Promise<number[]> {
   using inspector = await Inspector.attach(agent);
   await inspector.send("HeapProfiler.collectGarbage");
-  const expression = "process.memoryUsage()";
   const { result } = (await inspector.send("Runtime.evaluate", {
-    expression,
+    expression: MEMORY,
     returnByValue: true,
   })) as {
-    readonly result: { readonly value: NodeJS.MemoryUsage };
+    readonly result: { readonly value: NodeJS.MemoryUsage & { readonly spaces: HeapSpaceInfo[] } };
   };
-  const bytes = [result.value.heapUsed, result.value.arrayBuffers, residentBytes([agent.pid])];
+  const { heapUsed, arrayBuffers, spaces } = result.value;
+  const committed = (isYoung: boolean) =>
+    spaces
+      .filter(({ space_name }) => space_name.startsWith("new_") === isYoung)
+      .reduce((sum, space) => sum + space.physical_space_size, 0);
+  const bytes = [
+    heapUsed,
+    arrayBuffers,
+    residentBytes([agent.pid]),
+    committed(true),
+    committed(false),
+  ];
   if (snapshot !== undefined) {
     await inspector.run(
       `process.getBuiltinModule("v8").writeHeapSnapshot(${JSON.stringify(snapshot)})`,

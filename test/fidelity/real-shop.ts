@@ -1,6 +1,6 @@
 /** The shop of shop.ts on real agents. */
 import { fileURLToPath } from "node:url";
-import { readMeshText } from "../../rehearsal/files/mesh-file.ts";
+import { type MeshFile, readMeshText } from "../../rehearsal/files/mesh-file.ts";
 import { Mesh } from "../../rehearsal/mesh.ts";
 import { RealMesh } from "../../rehearsal/real/real-mesh.ts";
 
@@ -61,7 +61,7 @@ spec:
 export const SHOP = readMeshText(LAYOUT, "layout");
 export const TILL = readMeshText(TILL_LAYOUT, "layout");
 
-export async function startShop(layout = SHOP): Promise<RealMesh> {
+export async function startShop(layout: MeshFile = SHOP): Promise<RealMesh> {
   const real = new RealMesh(new Mesh(layout));
   await real.start(fileURLToPath(new URL("shop.ts", import.meta.url)));
   return real;
