@@ -56,6 +56,36 @@ export const OTHER_VARIABLES: Readonly<Record<string, OtherVariable>> = {
     fallback: "set by Grapevine",
     example: "127.0.0.1:8080",
   },
+  GRAPEVINE_KUBERNETES_CLUSTER: {
+    summary: "with `--kubernetes`: name of this cluster, unique in the mesh",
+    type: "DNS label of up to 20 characters",
+    fallback: "k8s",
+    example: "east",
+  },
+  GRAPEVINE_KUBERNETES_TRUST_DOMAIN: {
+    summary: "for a bridge: trust domain of the authority that it creates",
+    type: "trust domain",
+    fallback: "cluster.local",
+    example: "example.org",
+  },
+  GRAPEVINE_KUBERNETES_AUTHORITY: {
+    summary: "for a bridge: whether the root's key is in a Secret, or stays with the operator",
+    type: "cluster or offline",
+    fallback: "cluster",
+    example: "offline",
+  },
+  GRAPEVINE_KUBERNETES_SECRETS: {
+    summary: "for a bridge: whether it reads the Secrets that Gateways name",
+    type: "true or false",
+    fallback: "false",
+    example: "true",
+  },
+  GRAPEVINE_KUBERNETES_GATEWAY_ADDRESSES: {
+    summary: "for a bridge: addresses for Gateways that name none, one each",
+    type: "IP addresses, separated by commas",
+    fallback: "those of the gateway nodes",
+    example: "192.0.2.10,192.0.2.11",
+  },
   OTEL_EXPORTER_OTLP_ENDPOINT: {
     summary:
       "where the agent sends traces, metrics and logs; [opentelemetry.md](opentelemetry.md#variables) lists " +

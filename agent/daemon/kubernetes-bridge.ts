@@ -1,10 +1,51 @@
-/** `grapevine agent --kubernetes bridge`. */
+/** `grapevine agent --kubernetes bridge`: an ordinary agent that certifies nodes and signs what `kubectl` applies. */
 import { GrapevineError } from "../../core/errors.ts";
+import { isLive } from "../../membership/trust/contract.ts";
+import { KubernetesApi } from "../../transport/kubernetes/api.ts";
+import { inCluster } from "../../transport/kubernetes/server.ts";
 import type { AgentConfig } from "../config/config.ts";
+import { Bridge } from "../kubernetes/bridge/bridge.ts";
+import { BridgeIdentity } from "../kubernetes/bridge/identity.ts";
+import { readBridgeSettings } from "../kubernetes/bridge/settings.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Agent } from "./agent.ts";
 import type { Platform } from "./platform.ts";
 
-export function openKubernetesBridge(_config: AgentConfig, _log: Log): Promise<Platform<Agent>> {
-  throw new GrapevineError("config_invalid", "this build does not support --kubernetes bridge");
+export async function openKubernetesBridge(
+  config: AgentConfig,
+  log: Log,
+): Promise<Platform<Agent>> {
+  if (config.trust.kind === "dev" || (config.trust.file ?? config.invite) !== undefined) {
+    const message = "a bridge has an identity of its own; remove --dev, --identity and --invite";
+    throw new GrapevineError("config_invalid", message);
+  }
+  const settings = readBridgeSettings(process.env);
+  const api = new KubernetesApi(inCluster(process.env));
+  const logger = log.component("kubernetes");
+  const common = { api, settings, logger, region: config.region ?? "" };
+  const identity = new BridgeIdentity({ ...common, dataDir: config.dataDir });
+  await identity.establish();
+  let bridge: Bridge | undefined;
+  return {
+    start: async ({ parts, certificates }) => {
+      bridge = new Bridge({
+        ...common,
+        identity,
+        loop: certificates.loop,
+        credentials: parts.trust.credentials,
+        address: parts.planes.control.advertised,
+        join: (address) => {
+          const members = [...parts.node.view().members.values()];
+          if (!members.some((each) => each.bind === address && isLive(each)))
+            parts.node.join(address);
+        },
+      });
+    },
+    notReady: () => bridge?.notReady() ?? ["the bridge is starting"],
+    beforeLeave: async () => bridge?.stop(),
+    stop: async () => {
+      await bridge?.stop();
+      api.close();
+    },
+  };
 }

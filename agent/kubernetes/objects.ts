@@ -67,6 +67,7 @@ export interface Service extends KubernetesObject {
     readonly ports?: readonly ServicePort[];
     readonly clusterIP?: string;
     readonly clusterIPs?: readonly string[];
+    readonly ipFamilies?: readonly string[];
     readonly sessionAffinity?: string;
     readonly internalTrafficPolicy?: string;
     readonly publishNotReadyAddresses?: boolean;

@@ -74,7 +74,8 @@ export class Applicant {
   ): void {
     const waiting = this.#ordered(issuers, prover, wish.name);
     if (waiting.length === 0) {
-      const whom = prover.issuer === undefined ? "no issuer is" : "the issuer of the invite is not";
+      const none = issuers.length === 0 ? "no issuer is" : `no issuer for "${prover.method}" is`;
+      const whom = prover.issuer === undefined ? none : "the issuer of the invite is not";
       done({ code: "busy", reason: `${whom} a member of the mesh` });
       return;
     }
@@ -114,6 +115,7 @@ export class Applicant {
     const draw = ({ certificate }: KnownIssuer) => hash32(name + certificate.key);
     const sorted = issuers
       .filter(({ certificate }) => (prover.issuer ?? certificate.key) === certificate.key)
+      .filter(({ certificate }) => prover.isFor?.(certificate) ?? true)
       .sort((one, other) => rank(one) - rank(other) || draw(one) - draw(other));
     const place = ({ certificate, address }: KnownIssuer) => certificate.key + address;
     return sorted.filter(

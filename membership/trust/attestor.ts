@@ -11,8 +11,9 @@ import {
   rootOf,
 } from "../../core/trust/certificate.ts";
 import { proveInvite, readInvite, verifyInviteProof } from "../../core/trust/invite.ts";
-import type { Grant } from "../../core/trust/issuer.ts";
+import type { Grant, IssuerCertificate } from "../../core/trust/issuer.ts";
 import type { CertificateRequest } from "../../core/trust/request.ts";
+import { sha256, toHex } from "../../core/trust/sha256.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import type { NodeId, WallMillis } from "../../core/types.ts";
 import type { Credentials } from "./credentials.ts";
@@ -37,6 +38,8 @@ export interface Prover {
   readonly method: string;
   /** The only issuer that accepts the proof, if there is one. */
   readonly issuer?: NodeId | undefined;
+  /** Which issuers may see the proof; by default, all. Any of them could replay a bearer token. */
+  isFor?(issuer: IssuerCertificate): boolean;
   /** If true, every renewal uses a fresh proof, and so may change the rights. */
   readonly isRepeated?: boolean;
   prove(): Uint8Array;
@@ -44,6 +47,16 @@ export interface Prover {
 
 const INVITE = "invite";
 const RENEWAL = "renewal";
+/** The serials of invites and certificates are half as long. */
+const LIVE_ORIGIN_CHARS = 64;
+
+/**
+ * The origin of a grant that holds only as long as a platform confirms it. No issuer renews such a
+ * certificate without a fresh proof, so its rights end with it.
+ */
+export function liveOriginOf(subject: string): string {
+  return toHex(sha256(new TextEncoder().encode(subject)));
+}
 
 export function inviteProver(invite: Uint8Array, secret: Signer, self: NodeId): Prover {
   const issuer = readInvite(invite)?.issuer;
@@ -114,6 +127,9 @@ export function renewalAttestor(
     const { certificate } = verdict;
     const { origin = certificate.serial, grantedAt = certificate.notBefore } =
       certificate.delegation ?? {};
+    if (certificate.delegation?.origin.length === LIVE_ORIGIN_CHARS) {
+      return { code: "invalid", reason: "its rights come from a platform, and need a fresh proof" };
+    }
     return { grant: grantOf(certificate), origin, grantedAt, renews: certificate };
   };
   return { method: RENEWAL, attest: (request, done) => done(attest(request)) };

@@ -33,6 +33,7 @@ export interface RenewerOptions extends ApplicantOptions {
 export class Renewer {
   readonly #options: RenewerOptions;
   readonly #applicant: Applicant;
+  #prover: Prover | undefined;
   #notBefore = 0 as Millis;
   #failures = 0;
   #isAsking = false;
@@ -42,6 +43,11 @@ export class Renewer {
   constructor(options: RenewerOptions) {
     this.#options = options;
     this.#applicant = new Applicant(options);
+    this.#prover = options.prover;
+  }
+
+  proveWith(prover: Prover): void {
+    this.#prover = prover;
   }
 
   /** Why the last attempt to renew the present certificate failed; "" if none has. */
@@ -53,6 +59,14 @@ export class Renewer {
   /** Renews at the next check, even if the certificate looks fine here. */
   force(): void {
     this.#isForced = true;
+  }
+
+  /** Renews at once, unless a request is under way. The caller paces its calls. */
+  renewNow(): void {
+    if (this.#isAsking) return;
+    this.#isForced = true;
+    this.#notBefore = 0 as Millis;
+    this.check();
   }
 
   check(): void {
@@ -96,7 +110,8 @@ export class Renewer {
   }
 
   #apply(own: Certificate, issuers: readonly KnownIssuer[]): void {
-    const { credentials, clock, prover, adopt } = this.#options;
+    const { credentials, clock, adopt } = this.#options;
+    const prover = this.#prover;
     const renewal = own.notAfter > clock.wall() ? renewalOf(credentials) : [];
     const provers = prover?.isRepeated ? [prover] : [...renewal, ...(prover ? [prover] : [])];
     const wish = { name: own.name, isNameRequired: true };

@@ -53,6 +53,7 @@ export class TrustLoop {
   readonly renewer: Renewer;
   readonly #options: TrustLoopOptions;
   readonly #issuer: Issuer;
+  readonly #attestors: Attestor[];
   readonly #spread: Spread;
   readonly #applicant: Applicant;
   /** When the certificates of absent members end, whose documents may be gone by then. */
@@ -69,7 +70,8 @@ export class TrustLoop {
     this.#applicant = new Applicant(options);
     const isIssuer = (key: NodeId) => this.issuers().some((each) => each.certificate.key === key);
     const own = [inviteAttestor(credentials, clock), renewalAttestor(credentials, clock, isIssuer)];
-    this.#issuer = new Issuer({ ...options, attestors: [...own, ...(options.attestors ?? [])] });
+    this.#attestors = [...own, ...(options.attestors ?? [])];
+    this.#issuer = new Issuer({ ...options, attestors: this.#attestors });
     this.#spread = new Spread({
       random,
       send: (peer, packet) => sendTrustPacket(transport, peer, packet),
@@ -97,6 +99,10 @@ export class TrustLoop {
       onMuted,
     };
     return interceptControl(loop, pause, listener, forgers, clock);
+  }
+
+  addAttestor(attestor: Attestor): void {
+    this.#attestors.push(attestor);
   }
 
   start(): void {

@@ -200,3 +200,11 @@ export const API_VERSIONS: Readonly<Record<string, string>> = Object.fromEntries
     apiVersionOf(group, versions[0] as string),
   ]),
 );
+
+/** Every API version that is read of each kind, the preferred one first. */
+export const ALL_VERSIONS: Readonly<Record<string, readonly string[]>> = Object.fromEntries(
+  Object.entries(KINDS).map(([kind, { group, versions }]) => [
+    kind,
+    versions.map((version) => apiVersionOf(group, version)),
+  ]),
+);

@@ -95,6 +95,10 @@ export class KubernetesApi {
     return this.#call({ method: "PATCH", path, body });
   }
 
+  delete(path: string, options: { readonly propagationPolicy?: string } = {}): Promise<unknown> {
+    return this.#call({ method: "DELETE", path, body: options });
+  }
+
   /** One consistent snapshot, read in pages. */
   async list<Item>(path: string, options: ListOptions<Item> = {}): Promise<Listing<Item>> {
     const { trim = (item) => item, signal } = options;
@@ -162,7 +166,9 @@ export class KubernetesApi {
     return new Promise((resolve, reject) => {
       const { host, port } = this.#server;
       const { ca, token } = this.#server.credentials();
+      const sentText = body === undefined ? "" : JSON.stringify(body);
       const headers = {
+        "content-length": Buffer.byteLength(sentText),
         accept: "application/json",
         authorization: `Bearer ${token}`,
         "content-type": method === "PATCH" ? "application/merge-patch+json" : "application/json",
@@ -178,7 +184,7 @@ export class KubernetesApi {
       });
       sent.on("timeout", () => sent.destroy(new Error("the API server is silent")));
       sent.on("error", reject);
-      sent.end(body === undefined ? undefined : JSON.stringify(body));
+      sent.end(sentText);
     });
   }
 }

@@ -1,6 +1,13 @@
 /** Keeps a copy of a collection of Kubernetes: one list, then watches that resume where the last has ended. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { ApiError, hasStatus, type KubernetesApi, type ListOptions, withQuery } from "./api.ts";
+import {
+  ApiError,
+  hasStatus,
+  type KubernetesApi,
+  type Listing,
+  type ListOptions,
+  withQuery,
+} from "./api.ts";
 
 /** The server ends each watch after one to two times this. */
 const WATCH_MS = 60_000;
@@ -22,27 +29,31 @@ export interface Watched {
 export interface FollowOptions<Item> extends ListOptions<Item> {
   readonly signal: AbortSignal;
   /** Receives the whole collection, first after a complete list. Unchanged objects keep their identity. */
-  readonly onChange: (items: readonly Item[]) => void;
+  readonly onChange: (items: readonly Item[], path: string) => void;
   /** Receives why the copy may be stale when that changes, and "" once it is current again. */
   readonly onProblem: (problem: string) => void;
-  /** If set, a kind that the server does not have counts as empty until its definition is installed. */
-  readonly isOptional?: boolean;
+  /** If given, it is called instead of onProblem when the server lacks the kind, which may come later. */
+  readonly onAbsent?: () => void;
   readonly watchMs?: number;
 }
 
-/** Resolves once the signal aborts. Until then, it outlasts every failure. */
+/**
+ * Resolves once the signal aborts. Until then, it outlasts every failure. Of several paths, which are
+ * versions of one kind, it uses the first that the server has.
+ */
 export function follow<Item extends Watched>(
   api: KubernetesApi,
-  path: string,
+  paths: string | readonly string[],
   options: FollowOptions<Item>,
 ): Promise<void> {
-  return new Follower(api, path, options).run();
+  return new Follower(api, [paths].flat(), options).run();
 }
 
 class Follower<Item extends Watched> {
   readonly #api: KubernetesApi;
-  readonly #path: string;
+  readonly #paths: readonly string[];
   readonly #options: FollowOptions<Item>;
+  #path = "";
   #items = new Map<string, Item>();
   /** Undefined if the next step is a list. */
   #version: string | undefined;
@@ -50,9 +61,9 @@ class Follower<Item extends Watched> {
   #problem = "";
   #isAbsent = false;
 
-  constructor(api: KubernetesApi, path: string, options: FollowOptions<Item>) {
+  constructor(api: KubernetesApi, paths: readonly string[], options: FollowOptions<Item>) {
     this.#api = api;
-    this.#path = path;
+    this.#paths = paths;
     this.#options = options;
   }
 
@@ -84,18 +95,23 @@ class Follower<Item extends Watched> {
     // 410: the version is too old. 504: it is too new, as after a restore of the cluster's store.
     if (hasStatus(error, 404, 410, 504)) this.#version = undefined;
     if (hasStatus(error, 410)) return;
-    if (!hasStatus(error, 404) || this.#options.isOptional !== true) {
-      this.#report(error.message);
-    } else if (!this.#isAbsent) {
-      this.#isAbsent = true;
-      this.#items.clear();
-      this.#report("");
-      this.#options.onChange([]);
-    } else this.#report("");
+    const { onAbsent } = this.#options;
+    const isAbsent = hasStatus(error, 404) && onAbsent !== undefined;
+    this.#report(isAbsent ? "" : error.message);
+    if (isAbsent && !this.#isAbsent) onAbsent();
+    this.#isAbsent ||= isAbsent;
+  }
+
+  async #listAny([path = "", ...others]: readonly string[]): Promise<Listing<Item>> {
+    this.#path = path;
+    return await this.#api.list(path, this.#options).catch((error: unknown) => {
+      if (hasStatus(error, 404) && others.length > 0) return this.#listAny(others);
+      throw error;
+    });
   }
 
   async #list(): Promise<string> {
-    const { items, resourceVersion } = await this.#api.list(this.#path, this.#options);
+    const { items, resourceVersion } = await this.#listAny(this.#paths);
     const former = this.#items;
     this.#items = new Map();
     for (const item of items) {
@@ -105,7 +121,7 @@ class Follower<Item extends Watched> {
       this.#items.set(keyOf(item), isSame ? (known as Item) : item);
     }
     this.#isAbsent = false;
-    this.#options.onChange([...this.#items.values()]);
+    this.#options.onChange([...this.#items.values()], this.#path);
     return resourceVersion;
   }
 
@@ -128,7 +144,7 @@ class Follower<Item extends Watched> {
       try {
         for (const line of lines) if (line.trim() !== "" && this.#take(line)) isChanged = true;
       } finally {
-        if (isChanged) onChange([...this.#items.values()]);
+        if (isChanged) onChange([...this.#items.values()], this.#path);
       }
     }
   }

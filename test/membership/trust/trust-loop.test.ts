@@ -4,7 +4,7 @@ import { encode } from "../../../core/codec.ts";
 import { type Certificate, issueCertificate } from "../../../core/trust/certificate.ts";
 import { nameEntry, originEntry } from "../../../core/trust/revocations.ts";
 import type { Millis } from "../../../core/types.ts";
-import type { Attestor, Prover } from "../../../membership/trust/attestor.ts";
+import { type Attestor, liveOriginOf, type Prover } from "../../../membership/trust/attestor.ts";
 import { readAnswer } from "../../../membership/trust/messages.ts";
 import { MINUTE_MS, SmallMesh } from "./small-mesh.ts";
 
@@ -89,6 +89,30 @@ describe("an issuer", () => {
     loop?.renewer.force();
     mesh.clock.advance(2_000);
     expect(credentials.own?.services).toEqual(["shop/search"]);
+  });
+
+  it("renews the rights that a platform has confirmed only for a fresh proof", () => {
+    const rights = { services: [], workloads: [], policies: [], gateways: [], observe: [] };
+    const grant = { ...rights, name: "web-7", zone: "", region: "" };
+    const attestor: Attestor = {
+      method: "token",
+      attest: (_, done) => done({ grant, origin: liveOriginOf("pod"), grantedAt: 0 }),
+    };
+    const prover: Prover = { method: "token", isRepeated: true, prove: () => new Uint8Array() };
+    mesh.certified("issuer", {}).loop?.addAttestor(attestor);
+    const choosy = { ...prover, isFor: ({ name }: { name: string }) => name !== "issuer" };
+    expect(mesh.enrol("web-7", () => choosy)).toMatch(/no issuer for "token"/);
+    expect(mesh.enrol("web-7", () => prover)).toBe("enrolled");
+    const { credentials, loop } = mesh.start("web-7", { prover: undefined });
+    const first = credentials.own?.serial;
+    loop?.renewer.renewNow();
+    mesh.clock.advance(400);
+    expect(loop?.renewer.problem).toContain("need a fresh proof");
+    expect(credentials.own?.serial).toBe(first);
+    loop?.renewer.proveWith(prover);
+    loop?.renewer.renewNow();
+    mesh.clock.advance(500);
+    expect(credentials.own?.serial).not.toBe(first);
   });
 
   it("forgets an enrolled host that stays dead past the end of its certificate", () => {

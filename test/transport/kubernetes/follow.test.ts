@@ -126,10 +126,12 @@ describe("a followed collection", () => {
     await eventually(() => expect(seen).toEqual(["a", "a,b"]));
   });
 
-  test("is empty until an optional kind is installed", async () => {
+  test("waits for a kind that is not installed", async () => {
     const steps = [json({}, 404), page("5", ["a"]), hangs];
-    const { seen, problems, whenAsked } = await following(steps, { isOptional: true });
+    const onAbsent = vi.fn();
+    const { seen, problems, whenAsked } = await following(steps, { onAbsent });
     await whenAsked();
-    expect([seen, problems]).toEqual([["", "a"], []]);
+    expect([seen, problems]).toEqual([["a"], []]);
+    expect(onAbsent).toHaveBeenCalledOnce();
   });
 });

@@ -1,0 +1,77 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pino } from "pino";
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { AgentConfig } from "../../../agent/config/config.ts";
+import { readBridgeSettings } from "../../../agent/kubernetes/bridge/settings.ts";
+import { enrolNode, NodeRights } from "../../../agent/kubernetes/enrolment.ts";
+import { agentNameOf, isBridgeOf } from "../../../agent/kubernetes/installation.ts";
+import { isLabel } from "../../../core/names.ts";
+import { issueCertificate } from "../../../core/trust/certificate.ts";
+import type { Credentials } from "../../../membership/trust/credentials.ts";
+import type { TrustLoop } from "../../../membership/trust/trust-loop.ts";
+import { HostFiles } from "../../../transport/identity/host-files.ts";
+import { KeySigner, newSeed } from "../../../transport/identity/signing.ts";
+import { json, scriptedServer } from "../../transport/kubernetes/scripted-server.ts";
+
+test("every node has two names of its own, and neither is a bridge's", () => {
+  const long = "x".repeat(60);
+  const nodes = ["n1", "a.b", "a-b", "a.c", `${long}1`, `${long}2`, "bridge", "bridge-0"];
+  const names = nodes.flatMap((node) =>
+    [0, 1].map((slot) => agentNameOf("c".repeat(20), node, slot)),
+  );
+  expect(new Set(names.filter(isLabel)).size).toBe(2 * nodes.length);
+  expect(names.filter((name) => isBridgeOf("c".repeat(20), name))).toEqual([]);
+  expect(["east", "west"].map((each) => isBridgeOf(each, "east-bridge-1"))).toEqual([true, false]);
+});
+
+test.each([
+  ["GRAPEVINE_KUBERNETES_CLUSTER", "East"],
+  ["GRAPEVINE_KUBERNETES_AUTHORITY", "ofline"],
+  ["GRAPEVINE_KUBERNETES_SECRETS", "yes"],
+  ["GRAPEVINE_KUBERNETES_GATEWAY_ADDRESSES", "10.0.0.0/24"],
+  ["POD_NAME", "bridge-x7k2p"],
+])("a bridge refuses %s=%s", (name, value) => {
+  const env = { POD_NAME: "grapevine-bridge-1", POD_NAMESPACE: "grapevine-system" };
+  expect(readBridgeSettings(env).name).toBe("k8s-bridge-1");
+  expect(() => readBridgeSettings({ ...env, [name]: value })).toThrow(`${name} must be`);
+});
+
+test("a node with a valid certificate starts while the API server is down", async () => {
+  const dataDir = mkdtempSync(join(tmpdir(), "grapevine-node-"));
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  const [files, root] = [new HostFiles(dataDir), new KeySigner(newSeed())];
+  const { id } = new KeySigner(files.ensureSeed());
+  const subject = { trustDomain: "example.org", name: "east-n1-a", zone: "", region: "" };
+  const validity = { notBefore: Date.now(), notAfter: Date.now() + 600_000, serial: "01" };
+  const certificate = issueCertificate({ ...subject, ...validity, peer: id, services: [] }, root);
+  const lists = { anchors: [root.id], distrusted: [], seeds: [], histories: [] };
+  files.writeTrust({ id, trustDomain: "example.org", certificate, issuer: undefined, ...lists });
+  const { api } = await scriptedServer(json({}, 503));
+  const place = { cluster: "east", namespace: "grapevine-system", node: "n1", slot: 0 };
+  const options = { ...place, api, tokenFile: "", logger: pino({ enabled: false }) };
+  expect(await enrolNode({ dataDir } as AgentConfig, options)).toEqual({ cluster: "east" });
+});
+
+test("a node renews until its certificate covers its pods", async () => {
+  const certificateWith = (...workloads: string[]) => ({
+    certificate: new Uint8Array(),
+    own: { workloads, services: [], gateways: [] },
+  });
+  const credentials = certificateWith();
+  // The bridge has not seen the pod at the first request.
+  const answers = [certificateWith(), certificateWith("shop/web")];
+  const renewNow = vi.fn(() => Object.assign(credentials, answers.shift()));
+  const loop = { renewer: { renewNow, proveWith: () => {}, problem: "" } } as unknown as TrustLoop;
+  const seen: boolean[] = [];
+  const rights: NodeRights = new NodeRights(loop, credentials as unknown as Credentials, {
+    cluster: "east",
+    tokenFile: "",
+    onChange: () => seen.push(rights.mayCall("shop/web")),
+  });
+  onTestFinished(() => rights.stop());
+  rights.require({ workloads: ["shop/web"], services: [] });
+  await vi.waitFor(() => expect(seen).toEqual([false, true]), { timeout: 20_000 });
+  expect(renewNow).toHaveBeenCalledTimes(2);
+});
