@@ -14,6 +14,8 @@ import { residentBytes } from "../harness/processes.ts";
 import { Measurements } from "../harness/report.ts";
 import { Churn } from "./churn.ts";
 
+/** Under an inspector, the command does not limit the young generation itself. */
+const AS_INSTALLED = { NODE_OPTIONS: `${INSPECTED.NODE_OPTIONS} --max-semi-space-size=16` };
 const DEFAULT_MINUTES = 40;
 const SAMPLES = 20;
 const FAST = 10;
@@ -100,8 +102,8 @@ async function watch(agent: AgentProcess, options: BenchOptions): Promise<Sample
 export async function run(options: BenchOptions): Promise<Outcome> {
   if (![undefined, "fast"].includes(options.only)) throw new Error("--only takes fast");
   await using fleet = new Fleet();
-  const a = await fleet.agent("a", { env: INSPECTED });
-  const b = await fleet.agent("b", { env: INSPECTED, join: a.bind });
+  const a = await fleet.agent("a", { env: AS_INSTALLED });
+  const b = await fleet.agent("b", { env: AS_INSTALLED, join: a.bind });
   const churn = new Churn(fleet, [a, b], await fleet.server((_, response) => response.end("ok")));
   await churn.prepare();
   const over = new AbortController();

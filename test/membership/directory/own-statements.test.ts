@@ -38,6 +38,27 @@ describe("what an owner publishes", () => {
     expect(reader.root()).toBe(directory.root());
   });
 
+  it("is not checked again, instance by instance, whenever one is added", () => {
+    const readsFor = (count: number) => {
+      const directory = directoryOf("a");
+      const instances: ReturnType<typeof instance>[] = [];
+      let reads = 0;
+      for (let number = 0; number < count; number += 1) {
+        const { tags, ...rest } = instance("web", `i${number}`);
+        instances.push({
+          ...rest,
+          get tags() {
+            reads += 1;
+            return tags;
+          },
+        });
+        directory.setOwn(content("a", [...instances]), at(0), wallAt(0), new Outbox());
+      }
+      return reads;
+    };
+    expect(readsFor(1_000) / readsFor(100)).toBeLessThan(12);
+  });
+
   it("is not published again when nothing changed", () => {
     const directory = directoryOf("a");
     const out = new Outbox();
