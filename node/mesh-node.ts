@@ -28,6 +28,7 @@ import type { FaultInjection } from "../policies/faults/injection.ts";
 import { LimitExchange } from "../policies/limits/exchange.ts";
 import type { RateLimits } from "../policies/limits/rate-limits.ts";
 import { PublishingPortions } from "../policies/limits/thread-portions.ts";
+import type { NetworkState } from "../policies/network/contract.ts";
 import type { CompiledRouting } from "../policies/routes/routing.ts";
 import type { SettingsTable } from "../policies/services/settings.ts";
 import type {
@@ -112,6 +113,11 @@ export class MeshNode<Instance extends LocalInstance> {
 
   get isLeaving(): boolean {
     return this.#isLeaving;
+  }
+
+  /** Enforces the NetworkPolicy objects of this node's cluster from now on. */
+  setNetwork(state: NetworkState): void {
+    this.#data.setNetwork(state);
   }
 
   view(): MeshView {

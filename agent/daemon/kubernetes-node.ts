@@ -1,10 +1,164 @@
-/** `grapevine agent --kubernetes node`. */
+/** `grapevine agent --kubernetes node`: it offers the pods of its node, captures their calls and guards their ports. */
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { GrapevineError } from "../../core/errors.ts";
+import { KubernetesApi } from "../../transport/kubernetes/api.ts";
+import { inCluster } from "../../transport/kubernetes/server.ts";
+import type { Capture } from "../capture/capture.ts";
 import type { AgentConfig } from "../config/config.ts";
+import { enrolNode, NodeRights } from "../kubernetes/enrolment.ts";
+import { ClusterObjects } from "../kubernetes/node/cluster-objects.ts";
+import { NodeAgent } from "../kubernetes/node/node-agent.ts";
+import { NodeFiles } from "../kubernetes/node/node-files.ts";
+import { isBeingRemoved } from "../kubernetes/node/removal.ts";
+import { configOfSlot, type Slot, takeSlot } from "../kubernetes/node/slots.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Agent } from "./agent.ts";
+import { openCapture } from "./open-capture.ts";
 import type { Platform } from "./platform.ts";
 
-export function openKubernetesNode(_config: AgentConfig, _log: Log): Promise<Platform<Agent>> {
-  throw new GrapevineError("config_invalid", "this build does not support --kubernetes node");
+/** Where the chart mounts them. */
+const NAMESPACES_FOLDER = "/host/netns";
+const TOKEN_FILE = "/var/run/secrets/grapevine/token";
+const READY_CHECK_MS = 250;
+/** All agents of a cluster that is being uninstalled must have taken a step before any takes the next. */
+const REMOVAL_STEP_MS = 5_000;
+
+interface Setting {
+  readonly config: AgentConfig;
+  readonly api: KubernetesApi;
+  readonly slot: Slot;
+  readonly files: NodeFiles;
+  readonly cluster: string;
+  readonly node: string;
+  readonly namespace: string;
+}
+
+export async function openKubernetesNode(given: AgentConfig, log: Log): Promise<Platform<Agent>> {
+  const api = new KubernetesApi(inCluster(process.env));
+  const { NODE_NAME: node, POD_NAMESPACE: namespace } = process.env;
+  if (!node || !namespace || !existsSync(NAMESPACES_FOLDER)) {
+    const needs = `NODE_NAME, POD_NAMESPACE and ${NAMESPACES_FOLDER}`;
+    throw new GrapevineError("config_invalid", `--kubernetes node needs ${needs}; use the chart`);
+  }
+  rmSync(readyFileOf(given), { force: true });
+  const logger = log.component("kubernetes");
+  const slot = await takeSlot(given.dataDir, () =>
+    logger.warn("two agents run on this node already; waiting for one to end"),
+  );
+  const config = configOfSlot(given, slot.number);
+  const enrolment = { api, namespace, node, slot: slot.number, tokenFile: TOKEN_FILE, logger };
+  const { cluster } = await enrolNode(config, enrolment);
+  const files = new NodeFiles(given.dataDir, slot.number);
+  return new KubernetesNode({ config, api, slot, files, cluster, node, namespace });
+}
+
+/** The kubelet cannot probe a port, because it depends on the slot. */
+function readyFileOf({ socket }: AgentConfig): string {
+  return join(dirname(socket), "ready");
+}
+
+class KubernetesNode implements Platform<Agent> {
+  readonly config: AgentConfig;
+  readonly #setting: Setting;
+  readonly #objects: ClusterObjects;
+  #running: { node: NodeAgent; capture: Capture; rights: NodeRights } | undefined;
+  #readyCheck: NodeJS.Timeout | undefined;
+  #isEnding = false;
+
+  constructor(setting: Setting) {
+    const { api, node, files } = setting;
+    this.config = setting.config;
+    this.#setting = setting;
+    this.#objects = new ClusterObjects(api, node, files, () => this.#running?.node.update());
+  }
+
+  async start(agent: Agent): Promise<void> {
+    const { slot, cluster, files } = this.#setting;
+    const { parts } = agent;
+    const log = parts.log.component("kubernetes");
+    // An agent that does not know the mesh would fail calls that its predecessor can serve.
+    while (!(await agent.whenJoined()) && !this.#isEnding && (await slot.hasNeighbour())) {
+      log.warn("waiting to join the mesh before taking over from the node's other agent");
+    }
+    if (this.#isEnding) return;
+    const capture = openCapture(agent);
+    const onChange = () => node.update();
+    const rights = new NodeRights(agent.certificates.loop, parts.trust.credentials, {
+      cluster,
+      tokenFile: TOKEN_FILE,
+      onChange,
+    });
+    const node: NodeAgent = new NodeAgent({
+      place: { cluster, node: this.#setting.node, slot: slot.number },
+      folder: NAMESPACES_FOLDER,
+      objects: this.#objects,
+      files,
+      capture,
+      rights,
+      view: () => parts.node.view(),
+      policies: () => parts.node.policies.enforced(),
+      setNetwork: (state) => {
+        parts.node.setNetwork(state);
+        parts.dataPlane.update({ kind: "network", state });
+        return parts.dataPlane.settled();
+      },
+      offer: (instances) => parts.registrations.offer(instances),
+      onError: (err) => log.error({ err }, "cannot bring the node's pods into the mesh"),
+    });
+    this.#running = { node, capture, rights };
+    // The watches of the other kinds report the same problems.
+    rights.followNode(this.#setting.api, this.#setting.node, (why) => log.debug(why));
+    parts.changes.add(node.onMeshChange);
+    parts.observation.concerns.add(() => node.concerns());
+    this.#publishReadiness(agent);
+  }
+
+  notReady(): readonly string[] {
+    const why = this.#running?.node.unready ?? "the agent has not joined the mesh";
+    return why === "" ? [] : [why];
+  }
+
+  async beforeLeave(): Promise<void> {
+    this.#isEnding = true;
+    if (this.#running === undefined) return;
+    const { node, capture } = this.#running;
+    const { api, namespace, files } = this.#setting;
+    if (await isBeingRemoved(api, namespace)) {
+      // First pods accept plaintext, then their callers send it, and only then are their instances withdrawn.
+      node.unguard();
+      await sleep(REMOVAL_STEP_MS);
+      await node.stop();
+      await Promise.all([capture.clear(), sleep(REMOVAL_STEP_MS)]);
+    } else {
+      await node.stop();
+      await Promise.all([capture.drain(), files.flush()]);
+    }
+  }
+
+  async stop(): Promise<void> {
+    const { api, files, slot } = this.#setting;
+    this.#isEnding = true;
+    clearInterval(this.#readyCheck);
+    this.#objects.stop();
+    this.#running?.rights.stop();
+    await this.#running?.node.stop();
+    await this.#running?.capture.close();
+    await files.flush();
+    api.close();
+    slot.release();
+  }
+
+  #publishReadiness(agent: Agent): void {
+    const file = readyFileOf(this.config);
+    let wasReady = false;
+    this.#readyCheck = setInterval(() => {
+      const { ready } = agent.readiness();
+      if (ready === wasReady) return;
+      if (ready) writeFileSync(file, "");
+      else rmSync(file, { force: true });
+      wasReady = ready;
+    }, READY_CHECK_MS);
+  }
 }

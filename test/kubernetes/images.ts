@@ -101,6 +101,9 @@ export async function agentImage(folder: string, name: string): Promise<Image> {
     if (path.endsWith("grapevine")) chmodSync(join(root, path), 0o1777);
   }
   symlinkSync("/opt/grapevine/grapevine", join(root, "usr/local/bin/grapevine"));
+  mkdirSync(join(root, "etc"));
+  writeFileSync(join(root, "etc/passwd"), "root:x:0:0::/root:/bin/sh\n");
+  writeFileSync(join(root, "etc/group"), "root:x:0:\n");
   const Env = [
     PATH,
     "GRAPEVINE_DATA_DIR=/var/lib/grapevine",

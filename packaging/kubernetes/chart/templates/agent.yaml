@@ -6,7 +6,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: { name: grapevine-agent }
 rules:
-  - { apiGroups: [""], resources: [pods, services, namespaces], verbs: [list, watch] }
+  - { apiGroups: [""], resources: [pods, services, namespaces, nodes], verbs: [list, watch] }
   - { apiGroups: [networking.k8s.io], resources: [networkpolicies], verbs: [list, watch] }
 ---
 {{ include "grapevine.binding" (list . "grapevine-agent" "ClusterRole") }}
@@ -40,6 +40,8 @@ spec:
       hostNetwork: true
       # The cgroups of its processes tell which pod a network namespace belongs to.
       hostPID: true
+      # Otherwise only root could read the tokens.
+      securityContext: { fsGroup: 10001 }
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false
       priorityClassName: system-node-critical

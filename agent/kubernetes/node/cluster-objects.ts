@@ -1,0 +1,117 @@
+/** What a node knows of its cluster. A copy is kept on disk, so that the agent can start without the API server. */
+import type { NetworkPolicy } from "../../../policies/network/contract.ts";
+import type { KubernetesApi } from "../../../transport/kubernetes/api.ts";
+import { follow, type Watched } from "../../../transport/kubernetes/follow.ts";
+import { ENROLLED, type Metadata, type Namespace, type Pod, type Service } from "../objects.ts";
+import type { NodeFiles } from "./node-files.ts";
+import { EXPECTED_ANNOTATION } from "./troubles.ts";
+
+export interface Objects {
+  /** All of this node. */
+  readonly pods: readonly Pod[];
+  readonly services: readonly Service[];
+  /** The enrolled ones. */
+  readonly namespaces: readonly Namespace[];
+  readonly networkpolicies: readonly NetworkPolicy[];
+}
+type Kind = keyof Objects;
+
+export class ClusterObjects {
+  readonly #known: Partial<Record<Kind, readonly Watched[]>> = {};
+  readonly #problems = new Map<Kind, string>();
+  readonly #abort = new AbortController();
+
+  constructor(api: KubernetesApi, node: string, files: NodeFiles, onChange: () => void) {
+    const watch = <Item extends Watched>(
+      kind: Kind,
+      group: string,
+      trim: (item: Item) => Item,
+      selectors = {},
+    ) => {
+      void follow<Item>(api, `${group}/${kind}`, {
+        ...selectors,
+        trim,
+        signal: this.#abort.signal,
+        onChange: (items) => {
+          this.#known[kind] = items;
+          files.write(kind, items);
+          onChange();
+        },
+        onProblem: (problem) => {
+          if (problem === "") this.#problems.delete(kind);
+          else {
+            this.#problems.set(kind, problem);
+            // The copy may be old, so it is used only if there is nothing better.
+            const stored = this.#known[kind] ?? files.read(kind);
+            if (Array.isArray(stored)) this.#known[kind] = stored;
+          }
+          onChange();
+        },
+      });
+    };
+    watch("pods", "/api/v1", trimPod, { fieldSelector: `spec.nodeName=${node}` });
+    watch("services", "/api/v1", trimService);
+    watch<Namespace>("namespaces", "/api/v1", (each) => ({ metadata: trimmed(each) }), ENROLLED);
+    watch<NetworkPolicy>("networkpolicies", "/apis/networking.k8s.io/v1", (each) => {
+      const { name, namespace } = each.metadata;
+      return { metadata: { name, namespace }, spec: each.spec ?? {} };
+    });
+  }
+
+  /** Undefined until all kinds are known: without NetworkPolicies, calls would pass that they forbid. */
+  get current(): Objects | undefined {
+    return Object.keys(this.#known).length < 4 ? undefined : ({ ...this.#known } as Objects);
+  }
+
+  /** Why the objects may be out of date; "" if they are not. */
+  get problem(): string {
+    return this.#problems.values().next().value ?? "";
+  }
+
+  stop(): void {
+    this.#abort.abort();
+  }
+}
+
+function pick<Whole extends object>(whole: Whole, ...keys: readonly (keyof Whole)[]): Whole {
+  const picked: Partial<Whole> = {};
+  for (const key of keys) if (whole[key] !== undefined) picked[key] = whole[key];
+  return picked as Whole;
+}
+
+function trimmed({ metadata }: { readonly metadata: Metadata }): Metadata {
+  const times = ["creationTimestamp", "deletionTimestamp"] as const;
+  return pick(metadata, "name", "namespace", "uid", "resourceVersion", "labels", ...times);
+}
+
+/** Variables and arguments may hold secrets, and must not reach the disk. */
+function trimPod(pod: Pod): Pod {
+  const { metadata, spec, status = {} } = pod;
+  const expected = metadata.annotations?.[EXPECTED_ANNOTATION];
+  const annotations = expected === undefined ? {} : { [EXPECTED_ANNOTATION]: expected };
+  const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? [])];
+  return {
+    metadata: { ...trimmed(pod), annotations },
+    spec: {
+      ...pick(spec, "serviceAccountName", "hostNetwork", "readinessGates"),
+      containers: containers.map((container) => pick(container, "ports")),
+    },
+    status: {
+      ...pick(status, "phase", "podIP", "podIPs"),
+      conditions: (status.conditions ?? []).map((condition) => pick(condition, "type", "status")),
+    },
+  };
+}
+
+function trimService({ metadata, spec }: Service): Service {
+  const addresses = ["clusterIP", "clusterIPs", "ipFamilies"] as const;
+  const policies = [
+    "sessionAffinity",
+    "internalTrafficPolicy",
+    "publishNotReadyAddresses",
+  ] as const;
+  return {
+    metadata: pick(metadata, "name", "namespace", "resourceVersion", "creationTimestamp"),
+    spec: pick(spec, "type", "selector", "ports", ...addresses, ...policies),
+  };
+}

@@ -1,0 +1,184 @@
+/** From the objects of a cluster and the state of the mesh to what a node should do. Pure. */
+import type { MeshView } from "../../../core/view.ts";
+import type { NetworkState } from "../../../policies/network/contract.ts";
+import type { WantedCapture, WantedNamespace } from "../../capture/wanted.ts";
+import type { CaptureTarget } from "../../listeners/captured-targets.ts";
+import type { Registration } from "../../registrations/registration.ts";
+import { hasNetwork, inNamespaces, keyOf, type Pod, type Service, workloadOf } from "../objects.ts";
+import { type PodRights, rightsOf } from "../rights.ts";
+import type { Objects } from "./cluster-objects.ts";
+import {
+  addressesOf,
+  instancesOf,
+  isServing,
+  localPodOf,
+  type Place,
+  portsOf,
+  ServiceIndex,
+} from "./instances.ts";
+import { mayBeOfPod, type Placement, place, type SurveyedNamespace } from "./placement.ts";
+import { type Adopted, adopt, clusterTargets, headlessTargets, whyLeftAlone } from "./targets.ts";
+import { shutOut, type Trouble, uncaptured, unoffered } from "./troubles.ts";
+
+export interface Inputs {
+  readonly objects: Objects;
+  /** The API server does not answer, so pods among the objects may be gone. */
+  readonly isStale: boolean;
+  readonly namespaces: readonly SurveyedNamespace[];
+  readonly view: Pick<MeshView, "services" | "leavers">;
+  readonly routed: ReadonlySet<string>;
+  readonly isGuarded: (service: string) => boolean;
+  readonly mayOffer: (service: string) => boolean;
+}
+
+export interface Plan {
+  readonly rights: PodRights;
+  readonly network: NetworkState;
+  readonly instances: readonly Registration[];
+  readonly capture: WantedCapture;
+  readonly adopted: Adopted;
+  readonly troubles: readonly Trouble[];
+}
+
+/** A pod of an enrolled namespace that has a network of its own. */
+interface Member {
+  readonly pod: Pod;
+  readonly services: readonly Service[];
+  readonly guardedPorts: readonly number[];
+  readonly isFound: boolean;
+}
+
+export class NodeModel {
+  readonly #place: Place;
+  #placement: Placement = new Map();
+  #adopted: Adopted;
+  #targets: readonly CaptureTarget[] = [];
+
+  /** `adopted`: from the last plan of an earlier agent. */
+  constructor(where: Place, adopted: Adopted) {
+    this.#place = where;
+    this.#adopted = adopted;
+  }
+
+  plan(inputs: Inputs): Plan {
+    const { objects, namespaces, isGuarded } = inputs;
+    const services = inNamespaces(objects.services, objects.namespaces);
+    const enrolled = inNamespaces(objects.pods, objects.namespaces);
+    this.#placement = place(namespaces, objects.pods, this.#placement);
+    const found = new Set(this.#placement.values());
+    const index = new ServiceIndex(services);
+    const members = enrolled.filter(hasNetwork).map((pod): Member => {
+      const own = index.of(pod);
+      const guarded = own.filter((service) => isGuarded(keyOf(service)));
+      const ports = guarded.flatMap((service) => portsOf(pod, service).map(({ port }) => port));
+      const isFound = found.has(pod.metadata.uid ?? "");
+      return { pod, services: own, guardedPorts: distinct(ports), isFound };
+    });
+    const selecting = [...new Set(members.flatMap((member) => member.services))];
+    const { instances, network } = this.#offer(members, inputs);
+    this.#updateTargets(services, inputs);
+    return {
+      rights: rightsOf(
+        members.map(({ pod }) => pod),
+        selecting,
+      ),
+      network,
+      instances,
+      capture: this.#capture(members, inputs),
+      adopted: this.#adopted,
+      troubles: [...podTroubles(enrolled, members), ...this.#serviceTroubles(selecting, inputs)],
+    };
+  }
+
+  #offer(members: readonly Member[], { objects, isStale, mayOffer }: Inputs) {
+    const instances: Registration[] = [];
+    const pods = members.map(({ pod, services, isFound }) => {
+      const all = services.flatMap((service) => {
+        const own = instancesOf(pod, service, this.#place);
+        // Another pod may have the address of one that is gone.
+        const isThere = isFound || !isStale;
+        if (isThere && isServing(pod, service) && mayOffer(keyOf(service))) instances.push(...own);
+        return own;
+      });
+      return localPodOf(pod, all);
+    });
+    const labels = objects.namespaces.map(({ metadata }) => [metadata.name, metadata.labels ?? {}]);
+    const network: NetworkState = {
+      cluster: this.#place.cluster,
+      policies: inNamespaces(objects.networkpolicies, objects.namespaces),
+      namespaces: Object.fromEntries(labels),
+      pods,
+    };
+    return { instances, network };
+  }
+
+  /** Targets that have not changed keep their identity, which saves comparing them for each pod. */
+  #updateTargets(services: readonly Service[], { objects, view, routed }: Inputs): void {
+    const adopted = adopt(services, view, routed, this.#adopted);
+    const targets = [
+      ...clusterTargets(services, adopted),
+      ...headlessTargets(services, objects.services, view, this.#place.cluster),
+    ];
+    if (JSON.stringify(targets) === JSON.stringify(this.#targets)) return;
+    this.#adopted = adopted;
+    this.#targets = targets;
+  }
+
+  #capture(members: readonly Member[], inputs: Inputs): WantedCapture {
+    const byUid = new Map(members.map((member) => [member.pod.metadata.uid, member]));
+    const known = new Set(inputs.objects.pods.map(({ metadata }) => metadata.uid));
+    const starting = members.filter(
+      ({ pod, isFound }) => !isFound && pod.metadata.deletionTimestamp === undefined,
+    );
+    const startingPorts = distinct(starting.flatMap(({ guardedPorts }) => guardedPorts));
+    const namespaces: WantedNamespace[] = [];
+    const released: string[] = [];
+    for (const { path } of inputs.namespaces) {
+      const uid = this.#placement.get(path);
+      const member = uid === undefined ? undefined : byUid.get(uid);
+      const workload = member && workloadOf(member.pod);
+      if (member !== undefined && workload !== undefined) {
+        const { pod, guardedPorts } = member;
+        namespaces.push({ path, name: keyOf(pod), caller: { workload, pod: uid }, guardedPorts });
+      } else if (!known.has(uid) && starting.length > 0 && mayBeOfPod(path)) {
+        // Containers run before their pod's status has an address. Until it is known whose they are, calls wait.
+        const name = `a new pod on ${this.#place.node}`;
+        namespaces.push({ path, name, caller: undefined, guardedPorts: startingPorts });
+      } else released.push(path);
+    }
+    const guardedAddresses = members
+      .filter(({ isFound }) => isFound || !inputs.isStale)
+      .flatMap(({ pod, guardedPorts }) =>
+        addressesOf(pod).flatMap((host) => guardedPorts.map((port) => ({ host, port }))),
+      );
+    return { namespaces, released, targets: this.#targets, guardedAddresses };
+  }
+
+  #serviceTroubles(services: readonly Service[], { isGuarded, mayOffer }: Inputs): Trouble[] {
+    return services.flatMap((service) => {
+      const key = keyOf(service);
+      const setting = whyLeftAlone(service);
+      if (setting !== undefined && isGuarded(key)) return [shutOut(service, setting)];
+      const reason = "The certificate of the node's agent does not cover that Service.";
+      return mayOffer(key) ? [] : [unoffered(key, this.#place.node, reason)];
+    });
+  }
+}
+
+function podTroubles(enrolled: readonly Pod[], members: readonly Member[]): Trouble[] {
+  const isRunning = ({ metadata, status }: Pod) =>
+    status?.phase === "Running" && metadata.deletionTimestamp === undefined;
+  return [
+    ...enrolled.flatMap((pod) =>
+      isRunning(pod) && pod.spec.hostNetwork === true ? uncaptured(pod, "hostNetwork") : [],
+    ),
+    ...members.flatMap(({ pod, isFound }) => {
+      if (workloadOf(pod) === undefined) return uncaptured(pod, "account");
+      return isRunning(pod) && !isFound ? uncaptured(pod, "unfound") : [];
+    }),
+  ];
+}
+
+function distinct(ports: readonly number[]): number[] {
+  return [...new Set(ports)].sort((one, other) => one - other);
+}

@@ -1,0 +1,199 @@
+/** Keeps the agent of a node in line with the plans of its model. */
+import { type FSWatcher, watch } from "node:fs";
+import type { PolicyDocument } from "../../../core/policy.ts";
+import type { MeshView } from "../../../core/view.ts";
+import type { Concern } from "../../../observe/report.ts";
+import type { NetworkState } from "../../../policies/network/contract.ts";
+import type { Capture } from "../../capture/capture.ts";
+import { isGuarded } from "../../capture/guarded.ts";
+import type { Registration } from "../../registrations/registration.ts";
+import { Reconciler } from "../reconciler.ts";
+import type { PodRights } from "../rights.ts";
+import type { ClusterObjects, Objects } from "./cluster-objects.ts";
+import type { Place } from "./instances.ts";
+import { NodeModel, type Plan } from "./model.ts";
+import type { NodeFiles } from "./node-files.ts";
+import type { SurveyedNamespace } from "./placement.ts";
+import { type Adopted, routedServices } from "./targets.ts";
+import { platformTrouble, type Trouble, TroubleLog, unoffered } from "./troubles.ts";
+
+/** The file of a namespace appears before the namespace is mounted on it, and its processes come later still. */
+const SURVEY_DELAYS_MS = [0, 20, 100, 500];
+/** In case that a notice of the folder is lost. */
+const SURVEY_INTERVAL_MS = 10_000;
+/** In a large mesh, the view changes all the time. */
+const MESH_BATCH_MS = 100;
+
+export interface NodeAgentOptions {
+  readonly place: Place;
+  /** Where the container runtime mounts network namespaces. */
+  readonly folder: string;
+  readonly objects: Pick<ClusterObjects, "current" | "problem">;
+  readonly files: NodeFiles;
+  readonly capture: Pick<Capture, "set" | "survey" | "states">;
+  readonly rights: {
+    require(rights: PodRights): void;
+    mayCall(workload: string): boolean;
+    mayOffer(service: string): boolean;
+  };
+  readonly view: () => MeshView;
+  readonly policies: () => readonly PolicyDocument[];
+  /** Resolves once all threads enforce it. */
+  readonly setNetwork: (state: NetworkState) => Promise<void>;
+  /** Resolves with those that are refused, and why. */
+  readonly offer: (instances: readonly Registration[]) => Promise<Map<Registration, string>>;
+  readonly onError: (error: Error) => void;
+}
+
+export class NodeAgent {
+  readonly #options: NodeAgentOptions;
+  readonly #model: NodeModel;
+  readonly #reconciler: Reconciler;
+  readonly #troubles = new TroubleLog();
+  readonly #watcher: FSWatcher;
+  readonly #interval = setInterval(() => this.#resurvey(), SURVEY_INTERVAL_MS).unref();
+  readonly #applied = { network: "", instances: "", adopted: {} as Adopted };
+  #namespaces: readonly SurveyedNamespace[] = [];
+  /** The pods at the time of the last survey; undefined if another one is due. */
+  #surveyedFor: Objects["pods"] | undefined;
+  #refused: readonly Trouble[] = [];
+  #batch: NodeJS.Timeout | undefined;
+  #unready = "the objects of the cluster have not arrived";
+  #isGuarding = true;
+
+  constructor(options: NodeAgentOptions) {
+    this.#options = options;
+    this.#model = new NodeModel(options.place, (options.files.read("adopted") ?? {}) as Adopted);
+    this.#reconciler = new Reconciler(() => this.#reconcile(), options.onError);
+    this.#watcher = watch(options.folder, () => {
+      for (const ms of SURVEY_DELAYS_MS) setTimeout(() => this.#resurvey(), ms).unref();
+    }).on("error", options.onError);
+    this.#reconciler.request();
+  }
+
+  /** Why the agent could not take over from a predecessor yet; "" from the moment that it could. */
+  get unready(): string {
+    return this.#unready;
+  }
+
+  concerns(): Concern[] {
+    return this.#troubles.concerns(Date.now());
+  }
+
+  /** For changes of the cluster's objects, and of the certificate. */
+  update(): void {
+    this.#reconciler.request();
+  }
+
+  readonly onMeshChange = (): void => {
+    this.#batch ??= setTimeout(() => {
+      this.#batch = undefined;
+      this.update();
+    }, MESH_BATCH_MS).unref();
+  };
+
+  /** Lets plaintext calls through from now on, because the mesh is being removed. */
+  unguard(): void {
+    this.#isGuarding = false;
+    this.update();
+  }
+
+  /** Leaves everything as it is. */
+  stop(): Promise<void> {
+    this.#watcher.close();
+    clearInterval(this.#interval);
+    return this.#reconciler.stop();
+  }
+
+  #resurvey(): void {
+    this.#surveyedFor = undefined;
+    this.update();
+  }
+
+  async #reconcile(): Promise<void> {
+    const { capture, folder, rights } = this.#options;
+    const objects = this.#options.objects.current;
+    let troubles: readonly Trouble[] = [];
+    try {
+      if (objects === undefined) return;
+      if (this.#surveyedFor !== objects.pods) {
+        this.#surveyedFor = objects.pods;
+        this.#namespaces = await capture.survey(folder);
+      }
+      // The pod of a namespace that has just appeared may have arrived meanwhile.
+      const plan = this.#plan(this.#options.objects.current ?? objects);
+      rights.require(plan.rights);
+      await this.#apply(plan);
+      troubles = [...plan.troubles, ...this.#refused];
+      if (this.#unready !== "") this.#unready = this.#whyUnready(plan);
+    } catch (error) {
+      this.#surveyedFor = undefined;
+      const title = `The agent of ${this.#options.place.node} cannot follow its pods`;
+      troubles = [platformTrouble(title, `${(error as Error).message}.`, "Read the agent's log")];
+      throw error;
+    } finally {
+      this.#troubles.update([...troubles, ...this.#ownTroubles()], Date.now());
+    }
+  }
+
+  #plan(objects: Objects): Plan {
+    const { view, rights } = this.#options;
+    const policies = this.#options.policies();
+    const access = this.#isGuarding ? policies.filter(({ kind }) => kind === "AccessPolicy") : [];
+    return this.#model.plan({
+      objects,
+      isStale: this.#options.objects.problem !== "",
+      namespaces: this.#namespaces,
+      view: view(),
+      routed: routedServices(policies),
+      isGuarded: (service) => isGuarded(access, service),
+      mayOffer: (service) => rights.mayOffer(service),
+    });
+  }
+
+  async #apply({ network, instances, capture, adopted }: Plan): Promise<void> {
+    const { setNetwork, offer, files, place } = this.#options;
+    const applied = this.#applied;
+    // NetworkPolicy must know a pod before the pod calls or is called.
+    const networkText = JSON.stringify(network);
+    if (networkText !== applied.network) await setNetwork(network);
+    applied.network = networkText;
+    if (adopted !== applied.adopted) files.write("adopted", adopted);
+    applied.adopted = adopted;
+    const captured = this.#options.capture.set(capture);
+    const instancesText = JSON.stringify(instances);
+    if (instancesText !== applied.instances) {
+      this.#refused = [...(await offer(instances))].map(([{ namespace, name }, why]) =>
+        unoffered(`${namespace}/${name}`, place.node, `${why}.`),
+      );
+    }
+    applied.instances = instancesText;
+    await captured;
+  }
+
+  #whyUnready({ rights: { workloads, services } }: Plan): string {
+    const { rights, capture } = this.#options;
+    const lacking =
+      workloads.find((each) => !rights.mayCall(each)) ??
+      services.find((each) => !rights.mayOffer(each));
+    if (lacking !== undefined) return `the certificate does not cover ${lacking} yet`;
+    const failed = capture.states().find(({ state }) => state === "failed");
+    return failed === undefined ? "" : `cannot capture ${failed.name}: ${failed.problem}`;
+  }
+
+  #ownTroubles(): Trouble[] {
+    const { objects, files, place } = this.#options;
+    const troubles: Trouble[] = [];
+    if (objects.problem !== "") {
+      const title = "Agents cannot watch the API server";
+      const reason = `Calls go on, but changes of pods and Services are not noticed. On ${place.node}: ${objects.problem}.`;
+      troubles.push(platformTrouble(title, reason, "Check the cluster's control plane"));
+    }
+    if (files.problem !== "") {
+      const title = `The agent of ${place.node} cannot store the cluster's objects`;
+      const reason = `It could not restart correctly while the API server is down: ${files.problem}.`;
+      troubles.push(platformTrouble(title, reason, `On ${place.node}: check the disk`));
+    }
+    return troubles;
+  }
+}

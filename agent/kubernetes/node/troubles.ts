@@ -1,0 +1,119 @@
+/** What a node tells the verdict, in words. Pure. */
+import { listNames } from "../../../observe/format.ts";
+import type { Concern } from "../../../observe/report.ts";
+import {
+  type KubernetesObject,
+  keyOf,
+  type Namespace,
+  type Pod,
+  type Service,
+} from "../objects.ts";
+
+/** With the value "expected", it keeps a pod that is not captured out of the verdict. */
+export const EXPECTED_ANNOTATION = "grapevine.dev/uncaptured";
+/** With the value "replaced", a namespace says that it needs no policies of the network plugin's own kinds. */
+const REPLACED_ANNOTATION = "grapevine.dev/plugin-policies";
+const NAMED_MAX = 5;
+/** Pods start and certificates are renewed well within this. */
+const PATIENCE_MS = 15_000;
+
+export interface Trouble extends Omit<Concern, "sinceMs"> {
+  /** It is routine for a moment. */
+  readonly mayPass: boolean;
+}
+
+const UNCAPTURED = {
+  hostNetwork: [
+    "It uses the network of its node. Its calls bypass the mesh, and no AccessPolicy protects it.",
+    `Remove hostNetwork, or annotate the pod with ${EXPECTED_ANNOTATION}=expected`,
+  ],
+  account: [
+    "The name of its ServiceAccount is not a DNS label, so it has no identity, and its calls bypass the mesh.",
+    "Give it a ServiceAccount whose name has no dots and at most 63 characters",
+  ],
+  unfound: [
+    "The agent cannot tell which network namespace it has, so its calls wait or bypass the mesh.",
+    "Set the chart's value netnsDir to the folder in which the container runtime keeps network namespaces",
+  ],
+  agentless: [
+    "No agent is ready on its node. It gets no calls from the mesh, and its own wait or bypass it.",
+    "kubectl get pods -A -l app.kubernetes.io/name=grapevine -o wide",
+  ],
+} as const;
+
+export function uncaptured(pod: Pod, why: keyof typeof UNCAPTURED): Trouble[] {
+  if (pod.metadata.annotations?.[EXPECTED_ANNOTATION] === "expected") return [];
+  const [reason, remedy] = UNCAPTURED[why];
+  const subject = keyOf(pod);
+  const title = `Pod ${subject} is not captured`;
+  const mayPass = why === "unfound" || why === "agentless";
+  return [{ rule: "uncaptured", subject, title, reason, remedy, isCritical: false, mayPass }];
+}
+
+/** A policy without a namespace may apply to all. */
+export function evadedPolicies(
+  kind: string,
+  policies: readonly KubernetesObject[],
+  enrolled: readonly Namespace[],
+): Trouble[] {
+  return enrolled.flatMap(({ metadata: { name, annotations } }) => {
+    const own = policies.filter(({ metadata }) => (metadata.namespace ?? name) === name);
+    if (own.length === 0 || annotations?.[REPLACED_ANNOTATION] === "replaced") return [];
+    const names = listNames(
+      own.map(({ metadata }) => metadata.name),
+      NAMED_MAX,
+    );
+    const trouble = platformTrouble(
+      `${kind} does not protect the namespace ${name}`,
+      `Calls through the mesh travel between agents, where ${names} cannot see them.`,
+      `Write a NetworkPolicy or an AccessPolicy instead, then: kubectl annotate namespace ${name} ${REPLACED_ANNOTATION}=replaced`,
+    );
+    return [{ ...trouble, isCritical: true, mayPass: false }];
+  });
+}
+
+export function platformTrouble(title: string, reason: string, remedy: string): Trouble {
+  return {
+    rule: "platform",
+    subject: title,
+    title,
+    reason,
+    remedy,
+    isCritical: false,
+    mayPass: true,
+  };
+}
+
+export function unoffered(service: string, node: string, reason: string): Trouble {
+  return platformTrouble(
+    `Pods of ${service} on ${node} get no calls from the mesh`,
+    reason,
+    "See that a bridge runs, and that the Service keeps to the limits of the mesh",
+  );
+}
+
+export function shutOut(service: Service, setting: string): Trouble {
+  return platformTrouble(
+    `No pod can call ${keyOf(service)}`,
+    `Its calls are not captured because of ${setting}, and an AccessPolicy refuses all that are not.`,
+    "Remove that setting from the Service, or take the Service out of the AccessPolicy",
+  );
+}
+
+/** Remembers when each trouble began. */
+export class TroubleLog {
+  #current = new Map<string, Trouble & Concern>();
+
+  update(troubles: readonly Trouble[], wallMs: number): void {
+    const sinceOf = (subject: string) => this.#current.get(subject)?.sinceMs ?? wallMs;
+    this.#current = new Map(
+      troubles.map((each) => [each.subject, { ...each, sinceMs: sinceOf(each.subject) }]),
+    );
+  }
+
+  concerns(wallMs: number): Concern[] {
+    return [...this.#current.values()].flatMap(({ mayPass, ...concern }) =>
+      mayPass && wallMs - concern.sinceMs < PATIENCE_MS ? [] : [concern],
+    );
+  }
+}

@@ -1,0 +1,138 @@
+/** No call fails while the mesh or the cluster changes. The service has one replica and is guarded, and clients never retry. */
+import { setTimeout as delay } from "node:timers/promises";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { TOOLS_IMAGE } from "./images.ts";
+import { type Host, until } from "./lab.ts";
+import { agentPods, CHART, ensureMesh, rolledOut, SYSTEM } from "./mesh.ts";
+import { east, HAS_NO_LAB, IS_LONG, lab } from "./shared-lab.ts";
+import {
+  allReady,
+  answers,
+  curl,
+  ECHO_CONTAINER,
+  echoService,
+  object,
+  pod,
+  startCalls,
+} from "./workloads.ts";
+
+const WEB = "life/web";
+const CALLS = IS_LONG ? 10_000 : 100;
+const OUTAGE_MS = Number(process.env["GRAPEVINE_TEST_OUTAGE_S"] ?? (IS_LONG ? 600 : 0)) * 1_000;
+
+async function duringCalls(
+  title: string,
+  change: () => Promise<unknown>,
+  pauseMs = IS_LONG ? 5 : 50,
+) {
+  const finish = await startCalls(east, WEB, "http://reviews", pauseMs);
+  await change();
+  const tally = await finish(CALLS);
+  const { failures, calls, slowestMs } = tally;
+  process.stdout.write(
+    `${title}: ${failures.length} of ${calls} calls failed; the slowest took ${slowestMs} ms\n`,
+  );
+  return { failures: failures.slice(0, 20), plaintext: tally.plaintext };
+}
+
+/** Runs a script in the network namespace of each pod of a node, which works without the API server. */
+function inPodsOf(node: Host, script: string): Promise<string> {
+  const each = `for ns in /run/netns/*; do nsenter --net="$ns" sh -c "$0"; done; true`;
+  return lab.run(node, ["sh", "-c", each, script]);
+}
+
+/** The unprivileged agent, as the lab's processes see it. */
+async function agentProcess(node: string): Promise<string> {
+  const script = `for pid in $(pgrep -u 10001 -f 'kubernetes node'); do grep -qzx NODE_NAME=${node} /proc/$pid/environ && echo $pid; done; true`;
+  return (await lab.run("lab", ["sh", "-c", script])).trim();
+}
+
+describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
+  const NONE = { failures: [], plaintext: 0 };
+
+  beforeAll(async () => {
+    await ensureMesh(east);
+    const labels = { app: "reviews" };
+    const containers = [{ name: "main", image: TOOLS_IMAGE, ...ECHO_CONTAINER }];
+    const template = { metadata: { labels }, spec: { nodeName: "n2", containers } };
+    await east.apply([
+      object("v1", "Namespace", "life", {
+        metadata: { name: "life", labels: { "grapevine.dev/mesh": "enabled" } },
+      }),
+      echoService("life/reviews", "reviews"),
+      object("apps/v1", "Deployment", "life/reviews", {
+        spec: { selector: { matchLabels: labels }, template },
+      }),
+      object("grapevine.dev/v1", "AccessPolicy", "life/all", {
+        spec: { allow: [{ from: [WEB] }] },
+      }),
+      ...pod(WEB, "n1"),
+    ]);
+    await allReady(east, "life");
+    await answers(east, WEB, "reviews", /sa\/web$/);
+    await until(async () => /guarded/.test(await inPodsOf("n2", "nft list ruleset")));
+  });
+  afterAll(() => east.kubectl("delete", "namespace", "life", "--wait=false"));
+
+  it("through a rolling update of the service", async () => {
+    const update = async () => {
+      const old = (
+        await east.kubectl("-n", "life", "get", "pods", "-l", "app=reviews", "-o", "name")
+      ).trim();
+      await east.kubectl("-n", "life", "rollout", "restart", "deployment/reviews");
+      await east.kubectl("-n", "life", "wait", "--for=delete", old, "--timeout=300s");
+    };
+    expect(await duringCalls("rolling update", update)).toEqual(NONE);
+  });
+
+  it("through an upgrade of all agents and bridges", async () => {
+    const before = await agentPods(east);
+    const upgrade = async () => {
+      const change = ["--reuse-values", "--set", `env.RELEASE=r${Date.now()}`];
+      await east.helm("upgrade", "grapevine", CHART, "-n", SYSTEM, ...change);
+      await rolledOut(east);
+    };
+    expect(await duringCalls("upgrade", upgrade)).toEqual(NONE);
+    expect((await agentPods(east)).filter((name) => before.includes(name))).toEqual([]);
+  });
+
+  it("without the API server, also after a crash of the caller's agent", async () => {
+    const address = await east.kubectl(
+      "-n",
+      "life",
+      "get",
+      "service/reviews",
+      "-o=jsonpath={.spec.clusterIP}",
+    );
+    await east.stopApiServer();
+    try {
+      const crashed = await agentProcess("n1");
+      expect(crashed).toMatch(/^\d+$/);
+      await lab.run("lab", ["sh", "-c", `kill -KILL ${crashed}`]);
+      await until(async () => !(await agentProcess("n1")).split("\n").includes(crashed));
+      expect(await inPodsOf("n1", `curl -sS -m 120 ${address} 2>&1`)).toMatch(/life\/sa\/web/);
+    } finally {
+      await east.startApiServer();
+    }
+    await until(() => curl(east, WEB, "reviews"));
+    if (OUTAGE_MS === 0) return;
+    const outage = async () => {
+      await east.stopApiServer();
+      await delay(OUTAGE_MS);
+      await east.startApiServer();
+      await rolledOut(east);
+    };
+    expect(await duringCalls("outage", outage, Math.floor(OUTAGE_MS / 10_000))).toEqual(NONE);
+  });
+
+  it("through `helm uninstall`, which leaves no rules behind", async () => {
+    await rolledOut(east);
+    const uninstall = () => east.helm("uninstall", "grapevine", "-n", SYSTEM, "--wait");
+    expect((await duringCalls("uninstall", uninstall)).failures).toEqual([]);
+    expect(await curl(east, WEB, "reviews")).toMatch(/plaintext$/);
+    for (const node of east.nodes) {
+      expect(await inPodsOf(node, "nft list tables")).toBe("");
+      expect(await lab.run(node, ["nft", "list", "tables"])).not.toContain("grapevine");
+    }
+  });
+});
