@@ -1,14 +1,19 @@
 /** `grapevine agent --kubernetes bridge`: an ordinary agent that certifies nodes and signs what `kubectl` applies. */
 import { GrapevineError } from "../../core/errors.ts";
 import { isLive } from "../../membership/trust/contract.ts";
+import type { Concern } from "../../observe/report.ts";
 import { KubernetesApi } from "../../transport/kubernetes/api.ts";
 import { inCluster } from "../../transport/kubernetes/server.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { Bridge } from "../kubernetes/bridge/bridge.ts";
 import { BridgeIdentity } from "../kubernetes/bridge/identity.ts";
+import type { MeshAccess } from "../kubernetes/bridge/publisher.ts";
 import { readBridgeSettings } from "../kubernetes/bridge/settings.ts";
+import { type Asker, ask } from "../observe/ask.ts";
+import { gatewayAgents } from "../policies/gateway-agents.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Agent } from "./agent.ts";
+import type { AgentParts } from "./parts.ts";
 import type { Platform } from "./platform.ts";
 
 export async function openKubernetesBridge(
@@ -34,12 +39,14 @@ export async function openKubernetesBridge(
         loop: certificates.loop,
         credentials: parts.trust.credentials,
         address: parts.planes.control.advertised,
+        mesh: meshAccessOf(parts),
         join: (address) => {
           const members = [...parts.node.view().members.values()];
           if (!members.some((each) => each.bind === address && isLive(each)))
             parts.node.join(address);
         },
       });
+      parts.observation.concerns.add(concernsOf(bridge, settings.name));
     },
     notReady: () => bridge?.notReady() ?? ["the bridge is starting"],
     beforeLeave: async () => bridge?.stop(),
@@ -47,5 +54,42 @@ export async function openKubernetesBridge(
       await bridge?.stop();
       api.close();
     },
+  };
+}
+
+function meshAccessOf({ node, policies, events, clock }: AgentParts): MeshAccess {
+  const asker: Asker = {
+    clock,
+    view: () => node.view(),
+    call: (...question) => node.links.call(...question),
+  };
+  return {
+    clock,
+    policies,
+    replica: node.policies,
+    memberOf: (id) => node.view().members.get(id),
+    ask: (member, question) => ask(asker, member, question),
+    gatewayAgents: () => gatewayAgents(node.directory, node.view()),
+    subscribe: (onChange) =>
+      events.subscribe(({ type }) => {
+        if (/^(?:policy|member)\./.test(type)) onChange();
+      }),
+  };
+}
+
+function concernsOf(bridge: Bridge, name: string): () => Concern[] {
+  let since = new Map<string, number>();
+  return () => {
+    const problems = bridge.problems();
+    since = new Map(problems.map(({ what }) => [what, since.get(what) ?? Date.now()]));
+    return problems.map(({ what, why }) => ({
+      rule: "platform",
+      subject: `${name}: ${what}`,
+      title: `${name} cannot ${what}`,
+      reason: why,
+      remedy: "Check the API server, and the bridge's permissions.",
+      isCritical: false,
+      sinceMs: since.get(what) ?? 0,
+    }));
   };
 }

@@ -1,5 +1,6 @@
 /** Connects the running node to the queries that agents ask each other about the mesh. */
 
+import { encode } from "../../core/codec.ts";
 import { readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
@@ -7,6 +8,7 @@ import type { MeshNode } from "../../node/mesh-node.ts";
 import { isReported } from "../../observe/changes.ts";
 import type { Condition, ReportedEvent } from "../../observe/report.ts";
 import type { Auditor } from "../audit/auditor.ts";
+import { GATEWAYS_QUESTION, type Gateways } from "../listeners/gateways.ts";
 import { ActorHosts } from "../observe/actor-hosts.ts";
 import type { Asker } from "../observe/ask.ts";
 import { CallerSearch } from "../observe/caller-search.ts";
@@ -33,7 +35,11 @@ export interface Watching {
   readonly actorHosts: ActorHosts;
 }
 
-export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Watching {
+export function openWatch(
+  parts: EarlyParts,
+  node: MeshNode<LocalInstance>,
+  gateways: Gateways,
+): Watching {
   const { clock, events, observation, records, data } = parts;
   const { history, roster, delays, served } = observation;
   observation.traffic.takeUnrecorded = () => node.actors.router.tally.take();
@@ -78,7 +84,8 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
       profiles.answer(fields) ??
       journal.versions.answer(fields) ??
       auditor.answer(peer, fields) ??
-      observation.spread?.answer(fields),
+      observation.spread?.answer(fields) ??
+      (fields["kind"] === GATEWAYS_QUESTION ? gateways.report().then(encode) : undefined),
     condition: () => conditionOf(sources, parts),
     violations: watchRequirements(parts, node),
     eventsAfter: (seq) => reportedAfter(events, seq),
@@ -88,17 +95,20 @@ export function openWatch(parts: EarlyParts, node: MeshNode<LocalInstance>): Wat
     isRevoked: parts.isRevoked,
     drills: () => node.faults.active,
     policyChanges: () => journal.recent.list(clock.wall()),
-    policiesOf: (service) =>
-      policiesInForce(service as ServiceKey, {
-        routing: node.routing,
-        faults: node.faults.active,
-        settingsOf: (key, parent) => node.serviceSettings.find(key, parent),
-        accessOf: (key) => node.access.policiesOf(key),
-        dataOf: (key) => node.privacy.policiesOf(key),
-        limitsOf: (key) => node.limits.policiesOf(key),
-      }),
+    policiesOf: (service) => policiesOf(node, service as ServiceKey),
   });
   return { watch, requests, callers, profiles, actorHosts, journal, auditor };
+}
+
+function policiesOf(node: MeshNode<LocalInstance>, service: ServiceKey) {
+  return policiesInForce(service, {
+    routing: node.routing,
+    faults: node.faults.active,
+    settingsOf: (key, parent) => node.serviceSettings.find(key, parent),
+    accessOf: (key) => node.access.policiesOf(key),
+    dataOf: (key) => node.privacy.policiesOf(key),
+    limitsOf: (key) => node.limits.policiesOf(key),
+  });
 }
 
 function conditionOf(sources: ConditionSources, { config, observation }: EarlyParts): Condition {

@@ -3,6 +3,7 @@
  * be opened is tried again until it can.
  */
 import { isDeepStrictEqual } from "node:util";
+import type { PolicyDocument } from "../../core/policy.ts";
 import type { PolicyReplica } from "../../membership/policies/replica.ts";
 import type { GatewayPort } from "../../policies/gateways/gateway-routing.ts";
 import { isPortHeld } from "../../transport/http/held-port.ts";
@@ -26,6 +27,20 @@ export interface GatewaysOptions {
   readonly claimPorts: (ports: ReadonlySet<number>) => Promise<void>;
 }
 
+/** What an agent tells a bridge, which writes the status of Gateways. */
+export interface GatewayReport {
+  /** The versions of the Gateways whose ports it has tried to open. */
+  readonly followed: readonly string[];
+  /** `gateway`: "NAMESPACE/NAME". `address` is "" for the agent's own. */
+  readonly closed: readonly { gateway: string; address: string; why: string }[];
+}
+
+export const GATEWAYS_QUESTION = "gateways";
+
+export function versionOf({ namespace, name, createdAt, generation }: PolicyDocument): string {
+  return `${namespace}/${name} ${createdAt} ${generation}`;
+}
+
 const WILDCARDS = ["0.0.0.0", "::"];
 
 export class Gateways {
@@ -38,6 +53,7 @@ export class Gateways {
   readonly #retry = new Retry(() => this.#enqueue(() => this.#follow()));
   readonly #sequencer = new Sequencer();
   #isClosed = false;
+  #followed: readonly string[] = [];
   #claimed: ReadonlySet<number> = new Set();
 
   constructor(options: GatewaysOptions) {
@@ -58,13 +74,24 @@ export class Gateways {
     return this.waiting().flatMap((port) => (port.gateway === gateway ? port.why : []));
   }
 
+  /** Waits until the ports follow the policies. */
+  async report(): Promise<GatewayReport> {
+    await this.#sequencer.whenIdle();
+    const closed = [...this.#failed.values()].map(({ port: { gateway, address }, why }) => {
+      return { gateway, address, why };
+    });
+    return { followed: this.#followed, closed };
+  }
+
   /** The policies or the agent's certificate have changed. */
   update(): Promise<void> {
     const { config, trust, policies, listeners } = this.#options;
     if (config.labels["gateway"] !== "true") return Promise.resolve();
     return this.#enqueue(async () => {
-      await listeners.update(policies.enforced(), trust.identity.certificate);
+      const documents = policies.enforced();
+      await listeners.update(documents, trust.identity.certificate);
       await this.#follow();
+      this.#followed = documents.filter(({ kind }) => kind === "Gateway").map(versionOf);
     });
   }
 

@@ -29,6 +29,7 @@ import type { PolicySignature } from "../../observe/contract.ts";
 import { hasEnded, withoutEnded } from "../../policies/documents/injected-faults.ts";
 import { PolicyIndex } from "../../policies/documents/policy-index.ts";
 import { gatewayPorts } from "../../policies/gateways/gateway-routing.ts";
+import type { GatewayHosts } from "../../policies/gateways/gateway-status.ts";
 import { CompiledRouting } from "../../policies/routes/routing.ts";
 import type { ServiceSpec } from "../../policies/routes/specs.ts";
 import { bypassWarnings } from "../../policies/services/warnings.ts";
@@ -147,6 +148,18 @@ export class PolicyAdministration {
       };
     });
     return shapes.sort((one, other) => (sortKey(one) < sortKey(other) ? -1 : 1));
+  }
+
+  /** `portsOf` says how the ports of a Gateway fare on the agents that serve it. */
+  statuses(
+    wanted: readonly PolicyDocument[],
+    portsOf: (gateway: PolicyDocument) => Omit<GatewayHosts, "addresses">,
+  ): readonly Readonly<Record<string, unknown>>[] {
+    const documents = this.#documents();
+    const index = new PolicyIndex(documents);
+    const own = this.#facts(index);
+    const hostsOf = (gateway: PolicyDocument) => ({ ...own.hostsOf(gateway), ...portsOf(gateway) });
+    return wanted.map((document) => statusOf(document, documents, index, { ...own, hostsOf }));
   }
 
   /** Of all objects in force, or only of the one that is named. */

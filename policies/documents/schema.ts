@@ -20,6 +20,7 @@ type Check = (value: unknown, path: Path, problems: Problem[]) => void;
 
 /** The parts of a schema, for those who walk it. */
 interface Shape {
+  readonly scalar?: "string" | "integer" | "boolean";
   readonly fields?: Readonly<Record<string, Schema>>;
   readonly item?: Schema;
   readonly choices?: readonly (string | number)[];
@@ -56,7 +57,7 @@ export function problemsIn(schema: Schema, value: unknown, path: Path = []): rea
 
 /** `what` completes "must be ...". */
 export function text(what: string, form: RegExp, lengthMax: number): Schema {
-  return (value, path, problems) => {
+  return shaped({ scalar: "string" }, (value, path, problems) => {
     if (typeof value !== "string") {
       problems.push({ path, message: `must be a string, not ${typeName(value)}` });
     } else if (value.length > lengthMax) {
@@ -64,23 +65,23 @@ export function text(what: string, form: RegExp, lengthMax: number): Schema {
     } else if (!form.test(value)) {
       problems.push({ path, message: `must be ${what}, not ${quoted(value)}` });
     }
-  };
+  });
 }
 
 export function integer(min: number, max: number): Schema {
-  return (value, path, problems) => {
+  return shaped({ scalar: "integer" }, (value, path, problems) => {
     if (typeof value !== "number" || !Number.isInteger(value)) {
       problems.push({ path, message: `must be a whole number, not ${typeName(value)}` });
     } else if (value < min || value > max) {
       problems.push({ path, message: `must be from ${min} to ${max}, not ${value}` });
     }
-  };
+  });
 }
 
-export const boolean: Schema = (value, path, problems) => {
+export const boolean: Schema = shaped({ scalar: "boolean" }, (value, path, problems) => {
   if (typeof value === "boolean") return;
   problems.push({ path, message: `must be true or false, not ${typeName(value)}` });
-};
+});
 
 export function choice(...known: readonly (string | number)[]): Schema {
   return shaped({ choices: known }, (value, path, problems) => {

@@ -36,6 +36,8 @@ export interface GatewayHosts {
   readonly unusable: readonly string[];
   /** Why ports of the Gateway are not open on this agent. */
   readonly closed?: readonly string[];
+  /** Whose failures those are, if not this agent's. */
+  readonly agent?: string;
 }
 
 /** There is no other controller in the mesh, so every controller name refers to this one. */
@@ -134,7 +136,7 @@ function validateSet(
 /** Returns why a Gateway with valid listeners is not being served. */
 function validateHosts(
   gateway: PolicyDocument,
-  { addresses, unusable, closed = [] }: GatewayHosts,
+  { addresses, unusable, closed = [], agent = "this agent" }: GatewayHosts,
 ): Problem | undefined {
   if (addresses.length === 0) {
     const message = "no live agent with the label gateway=true has a certificate that permits it";
@@ -143,9 +145,9 @@ function validateHosts(
   const lost = addressesOf(gateway).filter((value) => unusable.includes(value));
   if (lost.length === 0) {
     if (closed.length === 0) return undefined;
-    return { reason: "Pending", message: `this agent ${closed.join("; ")}; it keeps trying` };
+    return { reason: "Pending", message: `${agent} ${closed.join("; ")}; it keeps trying` };
   }
-  return { reason: "AddressNotUsable", message: `this agent cannot listen at ${lost.join(", ")}` };
+  return { reason: "AddressNotUsable", message: `${agent} cannot listen at ${lost.join(", ")}` };
 }
 
 function listenerStatus(

@@ -6,10 +6,14 @@ import type { KubernetesApi } from "../../../transport/kubernetes/api.ts";
 import { AGENT_ACCOUNT } from "../installation.ts";
 import { isEnrolled, type Pod, type Service } from "../objects.ts";
 import { Reconciler } from "../reconciler.ts";
-import { ClusterObjects } from "./cluster-objects.ts";
+import { type ClusterObject, ClusterObjects } from "./cluster-objects.ts";
+import { GatewayPorts } from "./gateway-ports.ts";
 import { type BridgeIdentity, limitsOf } from "./identity.ts";
 import { LEASE_RENEWAL_MS, Lease } from "./lease.ts";
+import { type MeshAccess, type Outcome, Publisher } from "./publisher.ts";
+import { select } from "./selection.ts";
 import type { BridgeSettings } from "./settings.ts";
+import { hasStatusField, writeStatuses } from "./status.ts";
 import { type Node, removeTaints } from "./taints.ts";
 import { tokenAttestor } from "./token-attestor.ts";
 import { Watches } from "./watches.ts";
@@ -26,6 +30,7 @@ export interface BridgeOptions {
   readonly credentials: Credentials;
   /** HOST:PORT at which nodes reach this bridge. */
   readonly address: string;
+  readonly mesh: MeshAccess;
   readonly join: (address: string) => void;
 }
 
@@ -36,6 +41,7 @@ export class Bridge {
   readonly #lease: Lease;
   /** By what they do, in words that complete "cannot ...". */
   readonly #jobs = new Map<string, Reconciler>();
+  #unsubscribe = () => {};
   readonly #timers: NodeJS.Timeout[] = [];
 
   constructor(options: BridgeOptions) {
@@ -44,7 +50,8 @@ export class Bridge {
     this.#watches = new Watches(api, logger);
     this.#lease = new Lease(api, settings.namespace, settings.name);
     const untaint = this.#followNodes();
-    this.#objects = new ClusterObjects(this.#watches, settings.readsSecrets, () => {});
+    this.#objects = new ClusterObjects(this.#watches, settings.readsSecrets, () => publish());
+    const publish = this.#startPublishing();
     const limits = () => limitsOf(credentials);
     loop.addAttestor(tokenAttestor({ ...options, limits, known: () => this.#known() }));
     const maintain = async () => {
@@ -56,6 +63,8 @@ export class Bridge {
     const campaign = this.#job("renew the Lease", async () => {
       await this.#lease.campaign();
       untaint();
+      // Faults end, and other clusters give up objects, without an event of this cluster.
+      publish();
     });
     this.#every(LEASE_RENEWAL_MS, campaign);
   }
@@ -65,12 +74,54 @@ export class Bridge {
     return ["the bridge has not read the cluster's objects yet", ...this.#watches.problems];
   }
 
+  /** What keeps objects of `kubectl` from taking effect, or nodes from enrolling. */
+  problems(): readonly { readonly what: string; readonly why: string }[] {
+    const watches = this.#watches.problems.slice(0, 1).map((why) => ["watch the cluster", why]);
+    const jobs = [...this.#jobs].map(([what, { problem }]) => [what, problem]);
+    const all = [...watches, ...jobs].map(([what = "", why = ""]) => ({ what, why }));
+    return all.filter(({ why }) => why !== "");
+  }
+
   async stop(): Promise<void> {
     this.#watches.stop();
+    this.#unsubscribe();
     for (const timer of this.#timers) clearInterval(timer);
     await Promise.all([...this.#jobs.values()].map((job) => job.stop()));
     // Otherwise the Lease expires.
     await this.#lease.release().catch(() => {});
+  }
+
+  #startPublishing(): () => void {
+    const { api, settings, mesh, logger } = this.#options;
+    const publisher = new Publisher(mesh, settings.cluster, logger);
+    const ports = new GatewayPorts(mesh);
+    let outcomes: readonly Outcome[] = [];
+    let isInformed = false;
+    // A job of its own, so that a slow API server delays no route.
+    const report = this.#job("write the status of objects", async () => {
+      if (!this.#lease.isHeld) return;
+      const current = outcomes;
+      const documents = current.flatMap(({ source, document }) =>
+        document !== undefined && hasStatusField(source.kind) ? document : [],
+      );
+      if (documents.some(({ kind }) => kind === "Gateway")) await ports.refresh();
+      // The next run is requested already, and has documents that are still in force.
+      if (current !== outcomes || !publisher.areInForce(documents)) return;
+      const statuses = mesh.policies.statuses(documents, (gateway) => ports.of(gateway));
+      await writeStatuses(api, current, new Map(documents.map((each, at) => [each, statuses[at]])));
+    });
+    const publish = this.#job("sign the cluster's objects", async () => {
+      const snapshot = this.#objects.snapshot();
+      // A bridge starts without policies, and would take the objects of others for new ones.
+      isInformed ||= !mesh.replica.isCatchingUp;
+      if (snapshot === undefined || !this.#lease.isHeld || !isInformed) return;
+      const addressOf = (gateway: ClusterObject) => publisher.addressOf(gateway);
+      const selected = select(snapshot, { ...settings, addressOf, nowMs: Date.now() });
+      outcomes = await publisher.publish(selected, new Set(snapshot.keys()));
+      report();
+    });
+    this.#unsubscribe = mesh.subscribe(publish);
+    return publish;
   }
 
   #known() {

@@ -19,13 +19,17 @@ export interface ClusterObject extends KubernetesObject {
 /** The objects of each kind. A kind is missing if the cluster does not have it, which proves no deletion. */
 export type Snapshot = ReadonlyMap<string, readonly ClusterObject[]>;
 
-function pluralOf(kind: string): string {
+export function pluralOf(kind: string): string {
   return `${kind.toLowerCase().replace(/cy$/, "cie").replace(/s$/, "se")}s`;
 }
 
 function collectionOf(apiVersion: string, kind: string, namespace?: string): string {
   const scope = namespace === undefined ? "" : `/namespaces/${namespace}`;
   return `/${apiVersion === "v1" ? "api" : "apis"}/${apiVersion}${scope}/${pluralOf(kind)}`;
+}
+
+export function pathOf({ apiVersion, kind, metadata }: ClusterObject): string {
+  return `${collectionOf(apiVersion, kind, metadata.namespace)}/${metadata.name}`;
 }
 
 export class ClusterObjects {

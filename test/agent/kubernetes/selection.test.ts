@@ -1,0 +1,171 @@
+import { readFileSync } from "node:fs";
+import { describe, expect, test } from "vitest";
+import type { ClusterObject, Fields } from "../../../agent/kubernetes/bridge/cluster-objects.ts";
+import {
+  type SelectionOptions,
+  select,
+  titleOfSource,
+} from "../../../agent/kubernetes/bridge/selection.ts";
+import { statusPatchOf } from "../../../agent/kubernetes/bridge/status.ts";
+import { CRDS_FILE, customResourceDefinitions } from "../../../packaging/reference/crds.ts";
+import { API_VERSIONS } from "../../../policies/documents/kinds.ts";
+
+const CREATED = "2026-01-01T00:00:00Z";
+const LISTENERS = [{ name: "http", port: 80, protocol: "HTTP" }];
+
+function objectOf(
+  title: string,
+  spec: Fields = {},
+  more: Partial<ClusterObject> = {},
+): ClusterObject {
+  const [kind = "", key = ""] = title.split(" ");
+  const [name = "", namespace] = key.split("/").reverse();
+  const metadata = {
+    name,
+    ...(namespace && { namespace }),
+    uid: "1",
+    generation: 7,
+    creationTimestamp: CREATED,
+  };
+  return { apiVersion: API_VERSIONS[kind] ?? "", kind, metadata, spec, ...more };
+}
+
+const gatewayOf = (key: string, spec: Fields = {}) =>
+  objectOf(`Gateway ${key}`, { gatewayClassName: "ours", listeners: LISTENERS, ...spec });
+const BASE = [
+  objectOf(
+    "Namespace shop",
+    {},
+    { metadata: { name: "shop", labels: { "grapevine.dev/mesh": "enabled" } } },
+  ),
+  objectOf("Namespace plain"),
+  objectOf("GatewayClass ours", { controllerName: "grapevine.dev/gateway" }),
+  objectOf("GatewayClass theirs", { controllerName: "example.com/gateway" }),
+];
+
+function selected(objects: readonly ClusterObject[], options: Partial<SelectionOptions> = {}) {
+  const all = select(
+    Map.groupBy([...BASE, ...objects], ({ kind }) => kind),
+    {
+      cluster: "east",
+      readsSecrets: true,
+      gatewayAddresses: [],
+      addressOf: () => undefined,
+      nowMs: Date.parse(CREATED),
+      ...options,
+    },
+  );
+  return objects.map((object) => all.find(({ source }) => source === object));
+}
+
+test("the chart's definitions are up to date; if not, run `npm run reference`", () => {
+  expect(readFileSync(CRDS_FILE, "utf8")).toBe(customResourceDefinitions());
+});
+
+describe("the selection", () => {
+  test("leaves other controllers' Gateways alone, and takes routes for its own parents only", () => {
+    const [, theirs, mixed, foreign] = selected([
+      gatewayOf("shop/edge"),
+      gatewayOf("shop/other", { gatewayClassName: "theirs" }),
+      objectOf("HTTPRoute shop/mixed", { parentRefs: [{ name: "other" }, { name: "edge" }] }),
+      objectOf("HTTPRoute shop/foreign", { parentRefs: [{ name: "other" }, { name: "none" }] }),
+    ]);
+    expect([theirs, foreign].map((each) => Object.keys(each ?? {}))).toEqual([
+      ["source"],
+      ["source"],
+    ]);
+    expect(mixed?.wanted?.["spec"]).toEqual({ parentRefs: [{ name: "edge" }] });
+  });
+
+  test("tells what is meant for the mesh that its namespace is not enrolled", () => {
+    const parentRefs = [{ group: "", kind: "Service", name: "web", namespace: "shop" }];
+    const reasons = selected([
+      objectOf("AccessPolicy plain/all"),
+      gatewayOf("plain/edge"),
+      objectOf("HTTPRoute plain/web", { parentRefs }),
+      objectOf("HTTPRoute plain/own", { parentRefs: [{ kind: "Service", name: "web" }] }),
+    ]).map((each) => each?.refusal?.reason);
+    expect(reasons).toEqual([...Array(3).fill("NamespaceNotEnrolled"), undefined]);
+  });
+
+  test.each([
+    [{ form: ["shop/web"] }, 'spec.allow[0].form: unknown field; did you mean "from"?'],
+    [{ from: null, methods: ["GET"] }, "spec.allow[0].from: has no value"],
+  ])("refuses the rule %j", (rule, message) => {
+    const [policy] = selected([objectOf("AccessPolicy shop/web", { allow: [rule] })]);
+    expect(policy).toMatchObject({
+      isMalformed: true,
+      refusal: { message: expect.stringContaining(message) },
+    });
+  });
+
+  test("copies only the Secrets that its own objects name", () => {
+    const listeners = (name: string) => [
+      { name: "https", port: 443, protocol: "HTTPS", tls: { certificateRefs: [{ name }] } },
+    ];
+    const objects = [
+      gatewayOf("shop/edge", { listeners: listeners("used") }),
+      gatewayOf("shop/other", { gatewayClassName: "theirs", listeners: listeners("unused") }),
+      ...["used", "unused"].map((name) => objectOf(`Secret shop/${name}`, {}, { data: {} })),
+    ];
+    const taken = selected(objects).flatMap((each) =>
+      each?.wanted ? titleOfSource(each.source) : [],
+    );
+    expect(taken).toEqual(["Gateway shop/edge", "Secret shop/used"]);
+    expect(selected(objects, { readsSecrets: false })[0]?.notes?.[0]).toContain("gateways.secrets");
+  });
+
+  test("does not start a Fault again that has ended", () => {
+    const fault = objectOf("Fault shop/slow", {
+      targetRefs: [{ name: "web" }],
+      expires: "1m",
+      abort: 503,
+    });
+    const at = (ms: number) => selected([fault], { nowMs: Date.parse(CREATED) + ms })[0];
+    expect(at(59_000)?.wanted).toBeDefined();
+    expect(at(60_000)).toEqual({
+      source: fault,
+      refusal: expect.objectContaining({ reason: "Expired" }),
+    });
+  });
+
+  test("gives each Gateway an address of its own, which it keeps", () => {
+    const gateways = ["a", "b", "c"].map((name) => gatewayOf(`shop/${name}`));
+    const [a, b, c] = selected(gateways, {
+      gatewayAddresses: ["192.0.2.1", "192.0.2.2"],
+      addressOf: ({ metadata }) => (metadata.name === "c" ? "192.0.2.1" : undefined),
+    });
+    expect(a?.wanted).toMatchObject({ spec: { addresses: [{ value: "192.0.2.2" }] } });
+    expect(b?.refusal?.reason).toBe("AddressNotAssigned");
+    expect(c?.wanted).toMatchObject({ spec: { addresses: [{ value: "192.0.2.1" }] } });
+  });
+});
+
+describe("the status", () => {
+  const parentRef = { group: "", kind: "Service", name: "web" };
+  const accepted = { type: "Accepted", status: "True", reason: "Accepted", message: "" } as const;
+  const ours = { parentRef, controllerName: "grapevine.dev/mesh", conditions: [accepted] };
+  const theirs = { ...ours, controllerName: "example.com/mesh" };
+  const routeWith = (status: Fields) => ({
+    source: objectOf("HTTPRoute shop/web", {}, { status }),
+  });
+
+  test("has the cluster's generation, keeps others' entries, and is written once", () => {
+    const patch = statusPatchOf(routeWith({ parents: [theirs] }), { parents: [ours] }, 0) ?? {};
+    const dated = {
+      ...accepted,
+      observedGeneration: 7,
+      lastTransitionTime: "1970-01-01T00:00:00Z",
+    };
+    expect(patch).toEqual({ parents: [theirs, { ...ours, conditions: [dated] }] });
+    expect(statusPatchOf(routeWith(patch), { parents: [ours] }, 9_000)).toBeUndefined();
+    expect(statusPatchOf(routeWith(patch), undefined, 9_000)).toEqual({ parents: [theirs] });
+  });
+
+  test("of a policy does not say Accepted while a target is missing", () => {
+    const missing = { ...accepted, status: "False", reason: "TargetNotFound", message: "no b" };
+    const ancestors = [accepted, missing].map((condition) => ({ conditions: [condition] }));
+    const patch = statusPatchOf({ source: objectOf("AccessPolicy shop/web") }, { ancestors }, 0);
+    expect(patch?.["conditions"]).toMatchObject([missing]);
+  });
+});
