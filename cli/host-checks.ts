@@ -114,9 +114,11 @@ function checkDescriptors(own: NodeRow | undefined): HostCheck[] {
 }
 
 async function checkNames(
-  { addresses }: NodeStatus,
+  { addresses, capture = "off" }: NodeStatus,
   services: readonly string[],
 ): Promise<HostCheck[]> {
+  // Containers and pods do not use the resolver of their host.
+  if (capture !== "off" && capture !== "host") return [];
   const [namespace, service] = services[0]?.split("/") ?? [];
   if (service === undefined) return [];
   const name = "name lookup";

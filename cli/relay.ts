@@ -21,6 +21,8 @@ const SOCKET_OPTIONS = { allowHalfOpen: true, noDelay: true };
 /** How hosts outside the mesh are reached: through the agent, directly, or through another HTTP proxy. */
 export type Outside = "agent" | "direct" | URL;
 
+export type IsInMesh = (host: string) => boolean | Promise<boolean>;
+
 export interface Relay extends Disposable {
   readonly url: string;
 }
@@ -30,6 +32,7 @@ export async function openRelay(
   proxy: string,
   warn: (text: string) => void,
   outside: Outside = "agent",
+  isInMesh: IsInMesh = isMeshHost,
 ): Promise<Relay> {
   const sockets = new Set<Socket>();
   const said = new Set<string>();
@@ -40,7 +43,7 @@ export async function openRelay(
   const server = createServer({ ...SOCKET_OPTIONS, pauseOnConnect: true }, (client) => {
     sockets.add(client);
     client.on("error", () => {}).on("close", () => sockets.delete(client));
-    relay(client, new URL(proxy), outside, warnOnce).catch(() => reset(client));
+    relay(client, new URL(proxy), outside, warnOnce, isInMesh).catch(() => reset(client));
   });
   server.maxConnections = CONNECTIONS_MAX;
   await once(server.listen(0, HOST), "listening");
@@ -59,6 +62,7 @@ async function relay(
   proxy: URL,
   outside: Outside,
   warn: (text: string) => void,
+  isInMesh: IsInMesh,
 ): Promise<void> {
   const { remoteAddress, remotePort = 0, localPort = 0 } = client;
   const isOwn = remoteAddress === HOST && (await isOwnClient(remotePort, localPort));
@@ -69,7 +73,7 @@ async function relay(
     );
     splice(client, dial(proxy));
   } else if (outside === "agent") splice(client, await dialAsWorkload(proxy, warn));
-  else await dispatch(client, outside, () => dialAsWorkload(proxy, warn));
+  else await dispatch(client, outside, () => dialAsWorkload(proxy, warn), isInMesh);
 }
 
 /** Looks at each request, because a client may use one connection to its proxy for several hosts. */
@@ -77,6 +81,7 @@ async function dispatch(
   client: Socket,
   outside: "direct" | URL,
   dialAgent: () => Promise<Socket>,
+  isInMesh: IsInMesh,
 ): Promise<void> {
   let agent: Socket | undefined;
   let detach = () => {};
@@ -84,7 +89,7 @@ async function dispatch(
     const head = await readHead(client);
     if (head === "" && agent === undefined) return void client.end();
     const request = parseProxyRequest(head);
-    if (request !== undefined && !isMeshHost(request.host)) {
+    if (request !== undefined && !(await isInMesh(request.host))) {
       detach();
       agent?.destroy();
       return leaveMesh(client, head, request, outside);

@@ -3,6 +3,7 @@
  * Commands resolve when done, or throw a GrapevineError whose message is sent to the client.
  */
 
+import type { KubernetesNames } from "../../core/dns/kubernetes-names.ts";
 import type { DecisionRecord } from "../../core/record.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { Millis, NodeId, ServiceKey, WallMillis } from "../../core/types.ts";
@@ -71,6 +72,10 @@ export interface NodeStatus {
    * why.
    */
   readonly vip: { readonly block: string; readonly problems: readonly string[] };
+  /** Absent unless services also have the names that Kubernetes gives them. */
+  readonly kubernetesNames?: KubernetesNames | undefined;
+  /** Whose calls it captures: "off", "host", "docker", "podman" or "kubernetes". */
+  readonly capture?: string;
   /** Ports that the agent keeps trying to open. */
   readonly closedPorts: readonly { readonly of: string; readonly problem: string }[];
   /** "portable" is slower. `problem`: why libsodium could not be loaded, or "". */

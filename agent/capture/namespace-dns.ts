@@ -3,6 +3,7 @@
  * to the server that they were meant for, from inside the namespace: an engine's server tells its clients by address.
  */
 import { isIPv6 } from "node:net";
+import { asAsked, inMeshZone, type KubernetesNames } from "../../core/dns/kubernetes-names.ts";
 import {
   type DnsResponse,
   type DnsTransport,
@@ -24,6 +25,8 @@ export interface NamespaceDnsOptions {
   readonly path: string;
   readonly addresses: NameAddresses;
   readonly view: () => MeshView;
+  /** With the namespace of its workload. */
+  readonly kubernetesNames: KubernetesNames | undefined;
 }
 
 const DNS_PORT = 53;
@@ -86,8 +89,14 @@ export class NamespaceDns {
     if (query === undefined) return undefined;
     // What the agent does not understand, such as an update, may still mean something to the server.
     if (typeof query === "string") return await forwarder.ask(message, transport);
-    const response = await this.#resolve(query.question);
-    if (response !== undefined) return writeResponse(query, response, transport);
+    const question = inMeshZone(
+      query.question,
+      this.#options.kubernetesNames,
+      this.#options.view(),
+    );
+    const response = await this.#resolve(question);
+    if (response !== undefined)
+      return writeResponse(query, asAsked(response, query.question, question), transport);
     return (await forwarder.ask(message, transport)) ?? writeResponse(query, FAILED, transport);
   }
 

@@ -1,6 +1,7 @@
 /** The configuration of an agent, merged from flags, variables, the file and defaults. */
 
 import type { AddressBlock } from "../../core/dns/address-block.ts";
+import type { KubernetesNames } from "../../core/dns/kubernetes-names.ts";
 import type { Propagation } from "../../core/trace.ts";
 import type { Requirement } from "../../policies/requirements/schema.ts";
 import type { HostPort } from "../../transport/addresses.ts";
@@ -51,6 +52,8 @@ export interface AgentConfig {
   readonly dnsForward: readonly HostPort[] | undefined;
   /** Block of virtual addresses; undefined: off. */
   readonly vip: AddressBlock | undefined;
+  /** Undefined: off. */
+  readonly kubernetesNames: KubernetesNames | undefined;
   readonly capture: CaptureChoice;
   /** A name or a number; undefined: the default. */
   readonly captureUser: string | undefined;

@@ -10,6 +10,7 @@ import {
   oneOf,
   readBoolean,
   readDialAddress,
+  readDomainOrOff,
   readDuration,
   readHostPattern,
   readHostPort,
@@ -70,6 +71,7 @@ export const NETWORK = format(
   readNetwork,
 );
 export const DNS_LABEL = format("DNS label", LABEL, readLabel);
+export const DOMAIN_OR_OFF = format("domain or `off`", /^[\w.-]+$/, readDomainOrOff);
 export const SHORT_NAME = format("name", WORD, readWord);
 export const FILE_PATH = format("path", /./, readPath);
 export const PATH_OR_INVITE = format("path, or the invite itself", /./, (text) =>

@@ -6,6 +6,7 @@
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { isAbsolute, join, resolve } from "node:path";
+import { addressAt, isInBlock, parseAddressBlock } from "../../core/dns/address-block.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { LABELS_MAX } from "../../core/limits.ts";
 import { DEFAULT_NAMESPACE, isLabel } from "../../core/names.ts";
@@ -16,8 +17,9 @@ import {
   isLoopback,
   parseHostPort,
 } from "../../transport/addresses.ts";
+import { NAMES_BLOCK } from "../../transport/capture/contract.ts";
 import { isInviteText } from "../../transport/identity/invite-form.ts";
-import { type AgentConfig, CLUSTER_DEFAULT, type ListenAddress } from "./config.ts";
+import { type AgentConfig, CLUSTER_DEFAULT, type ListenAddress, needsParent } from "./config.ts";
 import { FILE_PATH, PATH_OR_INVITE } from "./formats.ts";
 import { type FlagValues, fromFlags, fromVariables, type Given } from "./given.ts";
 import { readOtlp } from "./otlp.ts";
@@ -70,7 +72,11 @@ export function loadConfig(source: ConfigSource): LoadedConfig {
   if (merged.problems.length > 0) throw new InvalidConfig(merged.problems);
   if (config === undefined) throw identityMissing();
   const telemetry = readOtlp(source.env).warnings;
-  const notes = [...useless(config, merged), ...warnOfTemporaryState(merged, config, source.host)];
+  const notes = [
+    ...useless(config, merged),
+    ...uselessWithoutCapture(config, merged),
+    ...warnOfTemporaryState(merged, config, source.host),
+  ];
   return { config, warnings: [...variables.warnings, ...telemetry, ...notes] };
 }
 
@@ -107,6 +113,19 @@ function useless({ dns, vip }: AgentConfig, merged: Merged): readonly string[] {
     return [`${merged.place("vip")}: ${given}; names get no addresses`];
   if (vip === undefined || dns !== undefined) return [];
   return [`${merged.place("vip")}: has no effect with --dns off, because no name can be resolved`];
+}
+
+function uselessWithoutCapture(config: AgentConfig, merged: Merged): string[] {
+  const hasEngine = config.capture === "docker" || config.capture === "podman";
+  const unused = [
+    merged.has("captureUser") &&
+      !needsParent(config) &&
+      `${merged.place("captureUser")}: has no effect without --capture`,
+    merged.has("engineSocket") &&
+      !hasEngine &&
+      `${merged.place("engineSocket")}: has no effect without --capture docker or podman`,
+  ];
+  return unused.filter((each) => each !== false);
 }
 
 function readFile({ flags, env, folder }: ConfigSource): ConfigFile {
@@ -185,9 +204,9 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
     dns: optional(merged, "dns", 15_053, dev),
     dnsForward: readForward(merged),
     vip: usableBlock(merged),
+    ...readNaming(merged),
     ...readCapture(merged),
     join: [...new Set(merged.all("join"))],
-    namespace: merged.get("namespace") ?? DEFAULT_NAMESPACE,
     zone: merged.get("zone"),
     region: merged.get("region"),
     labels: readLabels(merged),
@@ -215,6 +234,12 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
   return trust && { ...config, trust };
 }
 
+function readNaming(merged: Merged): Pick<AgentConfig, "namespace" | "kubernetesNames"> {
+  const namespace = merged.get("namespace") ?? DEFAULT_NAMESPACE;
+  const domain = merged.get("kubernetesNames");
+  return { namespace, kubernetesNames: domain === undefined ? undefined : { domain, namespace } };
+}
+
 function readCapture(
   merged: Merged,
 ): Pick<AgentConfig, "capture" | "captureUser" | "engineSocket" | "kubernetes"> {
@@ -224,6 +249,16 @@ function readCapture(
     merged.problems.push(
       `${merged.place("capture")} and ${merged.place("kubernetes")} exclude each other: the ` +
         "agent of a node captures its pods by itself",
+    );
+  }
+  const vip = usableBlock(merged);
+  const [namesAddress = ""] = NAMES_BLOCK.split("/");
+  const names = parseAddressBlock(NAMES_BLOCK);
+  const overlaps =
+    vip && names && (isInBlock(vip, namesAddress) || isInBlock(names, addressAt(vip, 0)));
+  if (capture === "host" && overlaps) {
+    merged.problems.push(
+      `${merged.place("vip")}: overlaps ${NAMES_BLOCK}, which --capture host uses; choose another block`,
     );
   }
   const [captureUser, engineSocket] = [merged.get("captureUser"), merged.get("engineSocket")];

@@ -11,6 +11,7 @@ import {
   choice,
   DIAL_ADDRESS,
   DNS_LABEL,
+  DOMAIN_OR_OFF,
   FILE_PATH,
   type Format,
   HOST_PATTERN,
@@ -185,6 +186,15 @@ export const SETTINGS = {
     summary: "loopback addresses to assign to services, such as 127.77.0.0/16",
     details: "Applications can then dial services by name, without a proxy.",
     example: "127.77.0.0/16",
+    fallback: "off",
+  }),
+  kubernetesNames: setting("kubernetes-names", DOMAIN_OR_OFF, {
+    placeholder: "DOMAIN|off",
+    summary: "cluster domain with which services also have the names that Kubernetes gives them",
+    details:
+      "`web`, `web.shop` and `web.shop.svc.DOMAIN` then lead to the mesh if it has that service. " +
+      "See [applications.md](applications.md#kubernetes-names).",
+    example: "cluster.local",
     fallback: "off",
   }),
   capture: setting("capture", choice(CAPTURES), {

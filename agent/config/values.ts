@@ -126,6 +126,15 @@ export function readHostPattern(text: string): string {
   );
 }
 
+/** Undefined for "off". A single word, such as "on" or "true", is more likely a mistake than a domain. */
+export function readDomainOrOff(text: string): string | undefined {
+  if (text === "off") return undefined;
+  const domain = text.toLowerCase().replace(/\.$/, "");
+  const labels = domain.split(".");
+  if (labels.length > 1 && labels.every(isLabel)) return domain;
+  throw new InvalidValue(`expects a domain such as cluster.local, or off, not "${text}"`);
+}
+
 /** An IP address or a CIDR block. Returns ADDRESS/BITS. */
 export function readNetwork(text: string): string {
   const [, address = "", bits] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];

@@ -105,6 +105,8 @@ function status(agent: Agent): NodeStatus {
     advertised: { bind, link },
     unreached: addressing.unreached(),
     vip: agent.parts.names.status(),
+    kubernetesNames: agent.parts.config.kubernetesNames,
+    capture: agent.parts.captureReport().source,
     closedPorts: closedPortsOf(agent.parts),
     encryption: encryption(),
     dataLoop: dataPlane.dataLoop,

@@ -40,8 +40,17 @@ export function openCapture({ parts }: { readonly parts: AgentParts }): Capture 
     openListener: (...port) => dataPlane.listen(...port),
     refuseForeign: (workload) => parts.trust.refuseForeign(workload),
     tellTargets: (targets) => tell({ kind: "captureTargets", targets }),
-    openDns: (path, resolvers) =>
-      new NamespaceDns({ parent, path, addresses, view: () => node.view() }).open(resolvers),
+    openDns: (path, resolvers, workload) => {
+      const namespace = workload?.split("/")[0] ?? config.namespace;
+      const kubernetesNames = config.kubernetesNames && { ...config.kubernetesNames, namespace };
+      return new NamespaceDns({
+        parent,
+        path,
+        addresses,
+        view: () => node.view(),
+        kubernetesNames,
+      }).open(resolvers);
+    },
     onState: ({ name, workload, state, problem }) => {
       if (state === "captured") log.info({ name, workload }, `capturing the calls of ${name}`);
       else if (state === "waiting") log.info({ name }, `the calls of ${name} wait: ${problem}`);

@@ -3,6 +3,7 @@
  * other protocols are tunnelled.
  */
 
+import { type KubernetesNames, kubernetesTarget } from "../../core/dns/kubernetes-names.ts";
 import type { MeshTarget } from "../../core/names.ts";
 import type { Requests } from "../../core/router/requests.ts";
 import type { ServiceKey, ServiceProtocol } from "../../core/types.ts";
@@ -68,6 +69,7 @@ export interface ServiceFront extends Pick<HttpListenerOptions, "allowedHosts" |
   readonly isShared?: boolean;
   readonly gateways: GatewayListeners;
   readonly captured: CapturedTargets;
+  readonly kubernetesNames?: KubernetesNames | undefined;
 }
 
 export interface ServicePort extends MeshTarget {
@@ -101,8 +103,20 @@ export function openListener(
   name: string,
   target?: ListenerTarget,
 ): Promise<ServiceListener> {
-  const { userOf, proxyDescriptor: descriptor, view, gateways, captured, ...common } = front;
-  const options = { ...common, ...address, name };
+  const {
+    userOf,
+    proxyDescriptor: descriptor,
+    view,
+    gateways,
+    captured,
+    kubernetesNames: names,
+    ...common
+  } = front;
+  const aliasOf =
+    names &&
+    ((host: string, namespace = names.namespace) =>
+      kubernetesTarget(host, { domain: names.domain, namespace }, view()));
+  const options = { ...common, ...address, name, aliasOf };
   if (target === undefined) {
     const protocolOf = (service: ServiceKey, port: number) =>
       protocolAt(view().services.get(service), port);

@@ -8,6 +8,7 @@ import {
   formatAddressBlock,
   spareAddress,
 } from "../../core/dns/address-block.ts";
+import { asAsked, inMeshZone, type KubernetesNames } from "../../core/dns/kubernetes-names.ts";
 import {
   type DnsTransport,
   readQuery,
@@ -49,6 +50,7 @@ export interface NamesOptions {
   readonly forward: readonly HostPort[] | undefined;
   /** Undefined: names have no addresses. */
   readonly block: AddressBlock | undefined;
+  readonly kubernetesNames?: KubernetesNames | undefined;
   readonly state: Pick<AgentState, "names" | "putNames">;
   readonly view: () => MeshView;
   readonly warn: (text: string) => void;
@@ -211,12 +213,15 @@ export class Names {
     const query = readQuery(message);
     if (query === undefined) return undefined;
     if (typeof query === "string") return writeErrorResponse(message, query);
-    const { forward, opened, view } = this.#options;
+    const { forward, opened, view, kubernetesNames: names } = this.#options;
+    // Not for Kubernetes' names: the agent may be looking up one of its own seeds.
     if (isMeshHost(query.question.name)) await opened;
-    const asked = askedForAddress(query.question, view());
+    const question = inMeshZone(query.question, names, view());
+    const asked = askedForAddress(question, view());
     if (asked !== undefined) await this.#listenFor(meshHostOf(asked), view());
-    const response = answerQuestion(query.question, view(), this.#book);
-    if (response !== undefined) return writeResponse(query, response, transport);
+    const response = answerQuestion(question, view(), this.#book);
+    if (response !== undefined)
+      return writeResponse(query, asAsked(response, query.question, question), transport);
     if (forward?.length === 0) return writeResponse(query, REFUSED, transport);
     const answer = await this.#forwarder.ask(message, transport);
     return answer ?? writeResponse(query, FAILED, transport);

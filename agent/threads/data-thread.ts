@@ -246,6 +246,7 @@ export class DataThread {
       userOf: (authorization) => this.#workloads.identify(authorization),
       gateways: this.#gateways,
       captured: this.#captured,
+      kubernetesNames: this.#options.setup.kubernetesNames,
       isShared: this.#options.setup.isShared,
       allowedHosts: this.#options.setup.allowedHosts,
       trustedProxies: this.#options.setup.trustedProxies,

@@ -102,6 +102,7 @@ export class DataThreads implements DataPlane {
         sampledShare,
         propagation: config.propagation,
         allowedHosts: config.allowedHosts,
+        kubernetesNames: config.kubernetesNames,
         trustedProxies: config.trustedProxies,
         memory: createSharedMemory(),
         self: trust.identity.id,

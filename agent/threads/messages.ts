@@ -26,7 +26,13 @@ import type { ViewChange } from "./view-changes.ts";
 export interface ThreadSetup
   extends Pick<
     AgentConfig,
-    "dataLoop" | "namespace" | "sampledShare" | "propagation" | "allowedHosts" | "trustedProxies"
+    | "dataLoop"
+    | "namespace"
+    | "sampledShare"
+    | "propagation"
+    | "allowedHosts"
+    | "trustedProxies"
+    | "kubernetesNames"
   > {
   /** From 1; the main thread is 0. */
   readonly thread: number;

@@ -79,7 +79,7 @@ async function withNotes(resolver: Resolver, names: ServedNames): Promise<SetupP
 }
 
 async function servedNames(agent: AgentClient): Promise<ServedNames> {
-  const { addresses, vip } = (await agent.get("/v1/status")) as NodeStatus;
+  const { addresses, vip, kubernetesNames } = (await agent.get("/v1/status")) as NodeStatus;
   const dns = parseHostPort(addresses.dns);
   if (dns === undefined) {
     throw new GrapevineError(
@@ -91,6 +91,7 @@ async function servedNames(agent: AgentClient): Promise<ServedNames> {
   return {
     dns: isUnspecified(dns.host) ? { host: "127.0.0.1", port: dns.port } : dns,
     block: parseAddressBlock(vip.block),
+    kubernetesNames,
     addresses: services.flatMap(({ virtualAddress }) => virtualAddress ?? []),
   };
 }

@@ -13,6 +13,7 @@ import { GrapevineError } from "../../core/errors.ts";
 import type { ServiceName } from "../../core/names.ts";
 import { type Call, type Command, usageError } from "../command.ts";
 import { Lease } from "../lease.ts";
+import { meshHosts } from "../mesh-hosts.ts";
 import { print } from "../output.ts";
 import { type RunResult, runProgram } from "../program.ts";
 import {
@@ -77,7 +78,7 @@ async function run(call: Call): Promise<number> {
   }
   const service = given === undefined ? undefined : readServiceName(given);
   const agent = call.agent();
-  const { addresses } = (await agent.get("/v1/status")) as NodeStatus;
+  const { addresses, kubernetesNames } = (await agent.get("/v1/status")) as NodeStatus;
   const lease = service && (await register(call, agent, service));
   const workload = readServiceName(as ?? given ?? "");
   let result: RunResult;
@@ -89,8 +90,12 @@ async function run(call: Call): Promise<number> {
       warn("--relay has no effect without Linux, a proxy and a workload identity");
     using relays = new DisposableStack();
     const proxy = own ?? (hasProxy ? `http://${addresses.proxy}` : "off");
+    const names =
+      kubernetesNames && own
+        ? { ...kubernetesNames, namespace: workload.namespace }
+        : kubernetesNames;
     const urls = await proxyUrls(call, proxy, async (outside) => {
-      return relays.use(await openRelay(proxy, warn, outside)).url;
+      return relays.use(await openRelay(proxy, warn, outside, meshHosts(agent, names))).url;
     });
     result = await runProgram(program, {
       env: programEnvironment(terminal.env, {

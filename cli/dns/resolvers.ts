@@ -5,6 +5,7 @@
 
 import type { AddressBlock } from "../../core/dns/address-block.ts";
 import { reverseZones } from "../../core/dns/address-block.ts";
+import type { KubernetesNames } from "../../core/dns/kubernetes-names.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { MESH_DOMAIN } from "../../core/names.ts";
 import { DNS_LINK, formatHostPort, type HostPort, isLoopback } from "../../transport/addresses.ts";
@@ -30,6 +31,7 @@ export interface ServedNames {
   readonly block: AddressBlock | undefined;
   /** The virtual addresses that services have now. */
   readonly addresses: readonly string[];
+  readonly kubernetesNames?: KubernetesNames | undefined;
 }
 
 export interface HostFiles {
@@ -64,7 +66,7 @@ export function detectResolver(host: HostFiles): Resolver {
 export function planSetup(resolver: Resolver, names: ServedNames, host: HostFiles): SetupPlan {
   switch (resolver) {
     case "systemd-resolved":
-      return setUpResolved(names.dns, host);
+      return setUpResolved(names, host);
     case "dnsmasq":
       return setUpDnsmasq(names);
     case "macos":
@@ -98,7 +100,7 @@ export function planUndo(resolver: Resolver, host: HostFiles): SetupPlan {
  * address to count. The reverse zones are left out: systemd-resolved itself answers "localhost" for
  * all of 127.0.0.0/8.
  */
-function setUpResolved(dns: HostPort, host: HostFiles): SetupPlan {
+function setUpResolved({ dns, kubernetesNames }: ServedNames, host: HostFiles): SetupPlan {
   if (!IP_PATHS.some((path) => host.exists(path))) {
     throw new GrapevineError(
       "conflict",
@@ -122,7 +124,7 @@ function setUpResolved(dns: HostPort, host: HostFiles): SetupPlan {
     `ExecStart=ip link set ${DNS_LINK} up`,
     `ExecStart=resolvectl default-route ${DNS_LINK} no`,
     `ExecStart=resolvectl llmnr ${DNS_LINK} no`,
-    `ExecStart=resolvectl domain ${DNS_LINK} ~${MESH_DOMAIN}`,
+    `ExecStart=resolvectl domain ${DNS_LINK} ${[`~${MESH_DOMAIN}`, ...searchDomains(kubernetesNames)].join(" ")}`,
     `ExecStart=resolvectl dns ${DNS_LINK} ${formatHostPort(dns.host, dns.port)}`,
     `ExecStopPost=-ip link delete ${DNS_LINK}`,
     "",
@@ -142,6 +144,13 @@ function setUpResolved(dns: HostPort, host: HostFiles): SetupPlan {
   };
 }
 
+/** As in a pod: they complete `web` and `web.shop`. */
+function searchDomains(names: KubernetesNames | undefined): string[] {
+  return names === undefined
+    ? []
+    : [`${names.namespace}.svc.${names.domain}`, `svc.${names.domain}`];
+}
+
 function undoResolved(host: HostFiles): SetupPlan {
   const unit = removeFile(UNIT_FILE, ["systemctl", "daemon-reload"], host).steps;
   const disable: Step = { kind: "run", command: ["systemctl", "disable", "--now", UNIT] };
@@ -149,13 +158,15 @@ function undoResolved(host: HostFiles): SetupPlan {
   return { steps: [...(unit.length === 0 ? [] : [disable]), ...unit, ...global], notes: [] };
 }
 
-function setUpDnsmasq({ dns: { host, port }, block }: ServedNames): SetupPlan {
-  const zones = [MESH_DOMAIN, ...(block === undefined ? [] : reverseZones(block))];
+function setUpDnsmasq({ dns: { host, port }, block, kubernetesNames }: ServedNames): SetupPlan {
+  const searched = searchDomains(kubernetesNames);
+  const domains = [MESH_DOMAIN, ...searched.slice(1)];
+  const zones = [...domains, ...(block === undefined ? [] : reverseZones(block))];
   const text = [
     MARK,
     ...zones.map((zone) => `server=/${zone}/${host}#${port}`),
     // With stop-dns-rebind, dnsmasq would drop answers in the loopback range.
-    `rebind-domain-ok=/${MESH_DOMAIN}/`,
+    `rebind-domain-ok=/${domains.join("/")}/`,
     "",
   ].join("\n");
   return {
@@ -163,12 +174,15 @@ function setUpDnsmasq({ dns: { host, port }, block }: ServedNames): SetupPlan {
       { kind: "write", path: DNSMASQ_FILE, text },
       { kind: "run", command: RESTART_DNSMASQ },
     ],
-    notes: [],
+    notes:
+      searched.length === 0
+        ? []
+        : [`for short names, add "search ${searched.join(" ")}" to ${RESOLV_CONF}`],
   };
 }
 
 /** macOS accepts only 127.0.0.1 until further addresses are added to the loopback interface. */
-function setUpMacos({ dns, addresses }: ServedNames): SetupPlan {
+function setUpMacos({ dns, addresses, kubernetesNames }: ServedNames): SetupPlan {
   const text = [
     MARK,
     ...addresses.map((address) => `# lo0 ${address}`),
@@ -183,6 +197,9 @@ function setUpMacos({ dns, addresses }: ServedNames): SetupPlan {
     ],
     notes: [
       "run this again after a reboot and for new services: macOS does not keep loopback addresses",
+      ...(kubernetesNames === undefined
+        ? []
+        : ["on macOS, Kubernetes' names work only through the proxy"]),
     ],
   };
 }

@@ -2,6 +2,7 @@
 import type { RequestErrorCode } from "../errors.ts";
 import type { RequestHead } from "../http/message.ts";
 import { NO_FIELDS } from "../http/syntax.ts";
+import type { MeshTarget } from "../names.ts";
 import type { ProxyUser } from "../router/front.ts";
 import type { ServiceKey, ServiceProtocol } from "../types.ts";
 import type { ListenerMode } from "./destination.ts";
@@ -36,6 +37,8 @@ export interface ClientContext {
   /** Whether the forwarding fields of this client are believed. By default, nobody's are. */
   isTrustedProxy?(address: string): boolean;
   protocolOf(service: ServiceKey, port: number): ServiceProtocol | undefined;
+  /** What a host outside .mesh names in the mesh, for a caller of this namespace, or else of the agent's. */
+  readonly aliasOf?: ((host: string, namespace?: string) => MeshTarget | undefined) | undefined;
   /** Returns the user that this Proxy-Authorization value names. */
   userOf(authorization: string): ProxyUser | undefined;
   /** Whether the address is that of this listener. */

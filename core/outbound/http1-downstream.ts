@@ -320,7 +320,7 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
   #ask(parsed: ParsedRequest, at: number, end: number): number {
     const { request } = parsed;
     this.#user = readUser(this.#context) ?? this.#connectedUser;
-    const destination = readDestination(parsed, this.#mode, this.#context);
+    const destination = readDestination(parsed, this.#mode, this.#context, this.#user);
     if (destination instanceof GrapevineError) {
       this.onFail(destination);
       return at;

@@ -114,7 +114,7 @@ export class Http2Request implements Caller, StreamHandler {
     }
     const { context, requests, conn, mode } = this.#owner;
     const user = readUser(context) ?? this.#owner.user;
-    const destination = readDestination(parsed, mode, context);
+    const destination = readDestination(parsed, mode, context, user);
     if (destination instanceof GrapevineError) {
       this.onFail(destination);
       return;

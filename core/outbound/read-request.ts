@@ -32,11 +32,23 @@ export function readDestination(
   parsed: ParsedRequest,
   mode: ListenerMode,
   context: ClientContext,
+  user: ProxyUser | undefined,
 ): Destination | GrapevineError {
   const refusesPages = mode.kind === "service" && mode.refusesPages === true;
   const problem = refusesPages ? validatePage(parsed, mode.service, context) : undefined;
   const destination = problem ?? destinationOf(parsed, mode);
   if ("code" in destination) return new GrapevineError(destination.code, destination.message);
+  if (destination.kind === "outside" && context.aliasOf !== undefined) {
+    const target = context.aliasOf(destination.host, user?.service.split("/")[0]);
+    if (target !== undefined) {
+      return {
+        kind: "mesh",
+        service: target.service,
+        instance: target.instance,
+        port: destination.port,
+      };
+    }
+  }
   // A tunnel to the proxy itself is detected when its connection arrives.
   const isPlain = destination.kind === "outside" && parsed.request.method !== "CONNECT";
   if (isPlain && context.isOwnAddress(destination.host, destination.port)) {

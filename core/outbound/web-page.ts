@@ -27,7 +27,7 @@ const FORWARDING = [
 ];
 const HTTP_PORT = 80;
 
-type Listener = Pick<ClientContext, "isOwnAddress" | "allowedHosts">;
+type Listener = Pick<ClientContext, "isOwnAddress" | "allowedHosts" | "aliasOf">;
 
 /** Returns the reason to refuse the request that was parsed last, if a web page may have caused it. */
 export function validatePage(
@@ -38,7 +38,10 @@ export function validatePage(
   const { place } = request;
   const { allowedHosts = [] } = listener;
   const isForeign =
-    place !== undefined && !isHarmless(place.host, service) && !isAllowed(place.host, allowedHosts);
+    place !== undefined &&
+    !isHarmless(place.host, service) &&
+    !isAllowed(place.host, allowedHosts) &&
+    listener.aliasOf?.(place.host)?.service !== service;
   if (!isForeign && !head.isOfPage) return undefined;
   const { fields } = request;
   // No browser speaks HTTP/1.0, as nginx does by default, or lets a page set Via.

@@ -23,7 +23,7 @@ import { findProgram, isMissing } from "../programs/programs.ts";
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url)).replace(/\/$/, "");
 export const IMAGE = "localhost/tools";
 const SETUP = fileURLToPath(new URL("host.sh", import.meta.url));
-const WAIT_MS_MAX = 25_000;
+const WAIT_MS_MAX = 60_000;
 const POLL_MS = 100;
 
 export function lacksContainers(): boolean {

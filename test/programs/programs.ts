@@ -31,6 +31,8 @@ const PACKAGES = {
   "aardvark-dns": "aardvark-dns",
   catatonit: "catatonit",
   iptables: "iptables",
+  go: "golang-go",
+  python3: "python3",
   "host-local": "containernetworking-plugins",
 } as const;
 export type PackagedProgram = keyof typeof PACKAGES;

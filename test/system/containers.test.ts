@@ -225,7 +225,7 @@ spec: { targetRefs: [{ name: web }], allow: [{ from: [shop/cart] }] }
     expect(listed).toMatch(/hosted +- +failed +it uses the host's network/);
     expect(listed).toMatch(/typo +default\/typo +captured +.*did you mean service\?/);
     expect(listed).toMatch(/offline .*the container has no address/);
-    await host.until("grapevine status", /the calls of hosted bypass the mesh/);
+    await host.until("grapevine status", /4 pods or containers are not captured/);
     await host.run("podman rm -f sly hosted typo offline");
   });
 
@@ -273,8 +273,9 @@ describe.skipIf(lacksContainers())("capturing a host", () => {
       await host.run(`${CURL} -H 'Origin: http://page.example' -A Mozilla/5.0 web.mesh:8080`),
     ).toContain("a web page of another site");
     expect(await host.run("getent hosts outside.example")).toMatch(/^10\.200\.0\.9 /);
+    // As a firewall does when it reloads.
     await host.run("nft delete table inet grapevine");
-    await host.until(`${CURL} web.mesh:8080`, /^web to /);
+    await host.until(`${CURL} web.mesh:8080`, /^web to spiffe:/);
     await host.run(`kill -KILL ${agent.pid} ${agent.agentPid}`);
     await agent.exited;
     expect(await host.run("getent hosts outside.example")).toMatch(/^10\.200\.0\.9 /);

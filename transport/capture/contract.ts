@@ -11,7 +11,7 @@ export const FIRST_DNS_PORT = 15_054;
 export const RESOLVERS_MAX = 4;
 /** Marks the queries that the agent forwards, which must not return to it. */
 export const FORWARDING_MARK = 0x3a9;
-/** Names resolve to these addresses. If the rules are gone, calls to them fail; they never leave the namespace. */
+/** Names resolve to these addresses. Even without the rules, a call to one never leaves its namespace. */
 export const NAMES_BLOCK = "127.78.0.0/16";
 /** The same for namespaces that have only IPv6: the last 32 bits are the IPv4 address. */
 export const NAMES_PREFIX_IPV6 = "fd67:7261:7065::";

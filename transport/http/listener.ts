@@ -82,6 +82,8 @@ export interface ListenerOptions {
   readonly isOwn?: (socket: AcceptedSocket) => boolean;
   /** Hosts whose web pages may use a listener for local programs: NAME, *.DOMAIN or *. */
   readonly allowedHosts?: readonly string[];
+  /** What a host outside .mesh names in the mesh. By default, nothing. */
+  readonly aliasOf?: ClientContext["aliasOf"];
   /** Networks whose forwarding fields are believed, as ADDRESS/BITS. */
   readonly trustedProxies?: readonly string[];
 }
@@ -378,6 +380,7 @@ class ListenerServer implements ReplaceableListener {
         return isRetiring();
       },
       allowedHosts: options.allowedHosts,
+      aliasOf: options.aliasOf,
       isTrustedProxy: trustedProxies(options.trustedProxies ?? [], mode.kind === "gateway"),
       protocolOf: options.protocolOf ?? (() => undefined),
       userOf: options.userOf ?? (() => undefined),

@@ -1,0 +1,10 @@
+# One request in four goes to v2.
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: { name: reviews, namespace: bookstore }
+spec:
+  parentRefs: [{ group: "", kind: Service, name: reviews, port: 9080 }]
+  rules:
+    - backendRefs:
+        - { name: reviews-v1, port: 9080, weight: 75 }
+        - { name: reviews-v2, port: 9080, weight: 25 }

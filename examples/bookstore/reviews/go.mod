@@ -1,0 +1,3 @@
+module bookstore/reviews
+
+go 1.19
