@@ -15,6 +15,7 @@ interface Bench {
 
 const BENCHES: Readonly<Record<string, () => Promise<Bench>>> = {
   http: () => import("./http/bench.ts"),
+  capture: () => import("./capture/bench.ts"),
   shapes: () => import("./shapes/bench.ts"),
   grpc: () => import("./grpc/bench.ts"),
   spans: () => import("./spans/bench.ts"),

@@ -34,6 +34,8 @@ export interface Serving {
 const CLOCK_DOUBT_MS = 50;
 /** How much the timers of two hosts may differ over one request. */
 const ROUNDING_MS = 1;
+/** Records begin at whole milliseconds. */
+const WALL_TICK_MS = 1;
 
 /** Requests without a trace form their own. */
 export function traceIdOf(record: DecisionRecord): string;
@@ -199,7 +201,9 @@ function parentOf(hop: Sighting, all: readonly Sighting[]): Parent | undefined {
   let nearest: Parent | undefined;
   let leastMs = Number.POSITIVE_INFINITY;
   for (const other of all) {
-    if (other === hop || servingService(other.record) !== hop.from) continue;
+    // The instance of a route's backend may call as the service that the route belongs to.
+    const names: readonly (string | null)[] = [servingService(other.record), other.record.service];
+    if (other === hop || !names.includes(hop.from)) continue;
     for (const attempt of other.record.attempts) {
       if (attempt.agentName !== hop.agent) continue;
       const sinceMs = startOf(hop) - startOf(other) - attempt.startMs;
@@ -208,7 +212,29 @@ function parentOf(hop: Sighting, all: readonly Sighting[]): Parent | undefined {
       if (outsideMs < leastMs) [nearest, leastMs] = [{ hop: other, attempt }, outsideMs];
     }
   }
-  return nearest;
+  return nearest ?? enclosing(hop, all);
+}
+
+/**
+ * For a workload that is not named like its service, as a ServiceAccount often is: the shortest attempt of another
+ * caller, in the same namespace and on the same agent, during which the hop began and ended.
+ */
+function enclosing(hop: Sighting, all: readonly Sighting[]): Parent | undefined {
+  const namespace = `${hop.from.split("/")[0]}/`;
+  const lengthOf = ({ hop: other, attempt }: Parent) =>
+    endOf(attempt, other.record) - attempt.startMs;
+  const around = all
+    .filter(
+      ({ from, record }) => from !== hop.from && servingService(record)?.startsWith(namespace),
+    )
+    .flatMap((other) => other.record.attempts.map((attempt) => ({ hop: other, attempt })))
+    .filter((each) => {
+      const sinceMs = startOf(hop) - startOf(each.hop) - each.attempt.startMs;
+      const spareMs = lengthOf(each) - hop.record.durationMs;
+      const fits = spareMs > 0 && sinceMs >= -WALL_TICK_MS && sinceMs <= spareMs + WALL_TICK_MS;
+      return fits && each.attempt.agentName === hop.agent;
+    });
+  return around.sort((one, other) => lengthOf(one) - lengthOf(other))[0];
 }
 
 function endOf({ endMs, headMs }: AttemptRecord, { durationMs }: DecisionRecord): number {

@@ -8,7 +8,7 @@ import { readRegistration } from "../registrations/schema.ts";
 const PREFIX = "grapevine.dev/";
 const NAMES = ["workload", "service", "ports", "version", "check"];
 const ABOUT_SERVICE = ["ports", "version", "check"];
-const PORT = /^(?:(\d{1,5}):)?(\d{1,5})(?:\/(http|h2c|grpc|tcp))?$/;
+const PORT = /^(\d{1,5})(?::(\d{1,5}))?(?:\/(http|h2c|grpc|tcp))?$/;
 const ID_CHARS = 12;
 /** A container that has just started gets requests this soon after it listens. */
 const CHECK_INTERVAL_MS = 1_000;
@@ -113,13 +113,13 @@ function readInstances(container: Container): Registration[] {
 }
 
 function readPorts(text: string | undefined) {
-  const form = "a list of [SERVICE_PORT:]PORT[/http|h2c|grpc|tcp], such as 80:8080,6379/tcp";
+  const form = "a list of PORT[:SERVICE_PORT][/http|h2c|grpc|tcp], such as 8080:80,6379/tcp";
   if (text === undefined) throw new InvalidLabel("ports", `missing; give ${form}`);
   const ports = text.split(",").map((each) => {
-    const [, first, second, protocol = "http"] = PORT.exec(each.trim()) ?? [];
-    if (second === undefined)
+    const [, port, servicePort = port, protocol = "http"] = PORT.exec(each.trim()) ?? [];
+    if (port === undefined)
       throw new InvalidLabel("ports", `${JSON.stringify(text)} is not ${form}`);
-    return { servicePort: Number(first ?? second), port: Number(second), protocol };
+    return { servicePort: Number(servicePort), port: Number(port), protocol };
   });
   const twice = ports.find(
     (each, at) => ports.findIndex(({ servicePort }) => servicePort === each.servicePort) < at,

@@ -47,6 +47,13 @@ export function lacksProgram({ name }: Client): boolean {
   return isMissing(...(NEEDS[name] ?? []));
 }
 
+/** The name for the file with a client's code, and the command that runs it. */
+export function commandOf({ language, code }: Client): [file: string, ...command: string[]] {
+  const [file, ...command] = PROGRAMS[language] ?? ["", "false"];
+  if (code.includes("google.golang.org/grpc")) command.splice(1, 0, "-C", GO_MODULE);
+  return [file, ...command];
+}
+
 /** "yes" or "no", as in the table. Under `grapevine run`, a service must also know who has called. */
 export function outcomeOf(printed: string, way: Way): string {
   if (!/hello from (?:orders|db|cache|greeter)/.test(printed)) return "no";
@@ -75,13 +82,13 @@ export class ApplicationHost implements AsyncDisposable {
   }
 
   /** The client's output, including errors. */
-  async run({ language, code }: Client, way: Way, env: NodeJS.ProcessEnv = {}): Promise<string> {
+  async run(client: Client, way: Way, env: NodeJS.ProcessEnv = {}): Promise<string> {
+    const { language, code } = client;
     const agent = this.#agent as AgentProcess;
-    const [file, ...command] = PROGRAMS[language] ?? ["", "false"];
+    const [file, ...command] = commandOf(client);
     const folder = join(this.#fleet.directory, "clients");
     const path = join(folder, file);
     writeFileSync(path, way === "forward" ? this.#throughForwards(code) : code);
-    if (code.includes("google.golang.org/grpc")) command.splice(1, 0, "-C", GO_MODULE);
     const resolver = (way === "name" ? this.#named : this.#nameless) as PrivateResolver;
     const asInstance = ["run", "caller", "--port", "1", "--socket", agent.socket, "--"];
     // The script that builds a C# program hides from `grapevine run` that it is one.

@@ -9,6 +9,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { lacksContainers } from "../containers/host.ts";
+import { ApplicationContainer } from "./container.ts";
 import { type Client, readClients, WAYS } from "./document.ts";
 import { ApplicationHost, GO_MODULE, lacksProgram, outcomeOf } from "./host.ts";
 import { CAN_HAVE_PRIVATE_RESOLVER } from "./private-resolver.ts";
@@ -39,6 +41,28 @@ function fetchLibraries({ name }: Client, folder: string): boolean {
   return spawnSync(program, args, { stdio: "inherit" }).status === 0;
 }
 
+/** Returns the number of failures. */
+async function runInContainer(
+  clients: readonly Client[],
+  threads: number,
+  libraries: string,
+): Promise<number> {
+  const way = `by name in a container, ${threads} data threads`;
+  if (lacksContainers()) {
+    process.stdout.write(`${way}: not tested\n`);
+    return 0;
+  }
+  await using container = await ApplicationContainer.start(threads, libraries);
+  let failures = 0;
+  for (const client of clients) {
+    const printed = await container.run(client);
+    const isRight = outcomeOf(printed, "name") === "yes";
+    if (!isRight) failures += 1;
+    process.stdout.write(`${client.name}, ${way}: ${isRight ? "yes" : `no:\n${printed}`}\n`);
+  }
+  return failures;
+}
+
 async function main(): Promise<number> {
   if (!CAN_HAVE_PRIVATE_RESOLVER) {
     process.stderr.write("the snippets need a mount namespace: Linux, as root\n");
@@ -51,12 +75,14 @@ async function main(): Promise<number> {
     execFileSync("python3", install, { stdio: "inherit" });
     await using host = await ApplicationHost.start();
     const chosen = process.argv.slice(2);
+    const tested: Client[] = [];
     for (const client of readClients()) {
       if (chosen.length > 0 && !chosen.includes(client.name)) continue;
       if (!isInstalled(client) || !fetchLibraries(client, packages)) {
         process.stdout.write(`${client.name}: not tested\n`);
         continue;
       }
+      tested.push(client);
       for (const way of WAYS) {
         const printed = await host.run(client, way, {
           PYTHONPATH: packages,
@@ -69,6 +95,7 @@ async function main(): Promise<number> {
         process.stdout.write(`${client.name}, ${way}: ${reached}${found}\n`);
       }
     }
+    for (const threads of [0, 2]) failures += await runInContainer(tested, threads, packages);
   } finally {
     rmSync(packages, { recursive: true, force: true });
   }

@@ -4,6 +4,7 @@
 set -eu
 cd "$1"
 mount -t tmpfs none /run
+mkdir -m 1777 /run/tmp
 mount -t tmpfs none /dev/shm
 mkdir lib && mount --bind lib /var/lib
 # Podman would replace a server on loopback with a public one.

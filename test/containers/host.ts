@@ -80,6 +80,7 @@ export class ContainerHost implements AsyncDisposable {
     this.#env = {
       PATH: `${bin}:${dirname(process.execPath)}:${process.env["PATH"]}:/usr/sbin:/sbin`,
       HOME: this.folder,
+      TMPDIR: "/run/tmp",
       NO_COLOR: "1",
       CONTAINERS_CONF: join(this.folder, "containers.conf"),
       CONTAINERS_STORAGE_CONF: join(this.folder, "storage.conf"),

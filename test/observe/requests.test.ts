@@ -41,6 +41,33 @@ describe("a trace over three agents", () => {
     expect(detailOf(routed)?.hops.map(({ depth }) => depth)).toEqual([0, 1, 2]);
   });
 
+  it("nests the calls of a version that a route chose, which calls as its service", () => {
+    const routed = failedRequest([0, 0, 300], [0, 0, 0]).map((hop) => {
+      const route = {
+        rule: "all",
+        backend: "shop/cart-v2",
+        nextBest: null,
+        why: null,
+        headers: {},
+      };
+      return hop.record.service === "shop/cart"
+        ? { ...hop, record: { ...hop.record, route } }
+        : hop;
+    });
+    expect(detailOf(routed)?.hops.map(({ depth }) => depth)).toEqual([0, 1, 2]);
+  });
+
+  it("nests the calls of workloads that are not named like their services", () => {
+    const depths = (rename: (from: string) => string) =>
+      detailOf(
+        failedRequest().map((hop) =>
+          hop.from === CLIENTS ? hop : { ...hop, from: rename(hop.from) },
+        ),
+      )?.hops.map(({ depth }) => depth);
+    expect(depths((from) => `${from}-account`)).toEqual([0, 1, 2]);
+    expect(depths((from) => `other-${from}`)).toEqual([0, 0, 0]);
+  });
+
   it("is the same with clocks that are wrong by seconds, even if that is not known exactly", () => {
     const right = detailOf(failedRequest());
     const known = detailOf(failedRequest([0, 5_000, -5_000]));

@@ -9,7 +9,7 @@ import {
 import { echoCommand, runContainer, startDns } from "../containers/servers.ts";
 
 const CURL = "curl -sS -m 5";
-const WEB = { service: "shop/web", ports: "80:8080,7000/tcp" };
+const WEB = { service: "shop/web", ports: "8080:80,7000/tcp" };
 
 describe.skipIf(lacksContainers()).each([0, 2])("with %i data threads", (threads) => {
   const flags = `--dev --capture podman --data-threads ${threads} --drain-timeout 2s`;

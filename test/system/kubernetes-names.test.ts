@@ -29,7 +29,7 @@ describe.skipIf(lacksContainers()).each([0, 2])(
       await Promise.all([startDns(host), host.start(echoCommand(host, "details"), /^\d+\n/)]);
       await host.startAgent(`${AGENT} --data-threads ${threads}`);
       for (const name of ["details", "shop/stock"])
-        await host.run(`grapevine register ${name} --port 9080:8080`);
+        await host.run(`grapevine register ${name} --port 8080:9080`);
       await host.until(`${CURL} -x 127.0.0.1:15001 details.mesh:9080`, /^details/);
     }, 120_000);
     afterAll(() => host?.[Symbol.asyncDispose]());
