@@ -5,6 +5,7 @@
  */
 import { networkInterfaces } from "node:os";
 import type { NetworkNamespace } from "../../transport/capture/contract.ts";
+import { isAddress, isPort } from "../../transport/capture/rules.ts";
 import type { CaptureTarget } from "../listeners/captured-targets.ts";
 import { Sequencer } from "../sequencer.ts";
 import { CapturedNamespace, type NamespaceSeams, problemOf } from "./captured-namespace.ts";
@@ -32,6 +33,7 @@ export class Capture {
   #wanted: WantedCapture | undefined;
   #queued: Promise<void> | undefined;
   #targets: readonly CaptureTarget[] = [];
+  #givenTargets: readonly CaptureTarget[] | undefined;
   #targetsText = "";
   #targetsVersion = 0;
   /** Threads still know targets that are no longer captured. */
@@ -142,14 +144,17 @@ export class Capture {
     this.#problem = targetsProblem || guardProblem;
   }
 
-  async #setTargets(targets: readonly CaptureTarget[]): Promise<void> {
+  async #setTargets(given: readonly CaptureTarget[]): Promise<void> {
     const { parent, tellTargets } = this.#options;
-    const text = targets === this.#targets ? this.#targetsText : JSON.stringify(targets);
+    const text = given === this.#givenTargets ? this.#targetsText : JSON.stringify(given);
     if (text === this.#targetsText) {
-      if (this.#hasStaleTargets) await tellTargets(targets);
+      this.#givenTargets = given;
+      if (this.#hasStaleTargets) await tellTargets(this.#targets);
       this.#hasStaleTargets = false;
       return;
     }
+    // The parent would refuse all because of one.
+    const targets = given.filter(({ address, port }) => isAddress(address) && isPort(port));
     // Until the rules have changed, connections arrive for the former targets, too.
     const ends = new Set(targets.map(({ address, port }) => `${address} ${port}`));
     const stale = this.#targets.filter(({ address, port }) => !ends.has(`${address} ${port}`));
@@ -159,6 +164,7 @@ export class Capture {
       kind: "targets",
       targets: targets.map(({ address, port }) => ({ host: address, port })),
     });
+    this.#givenTargets = given;
     this.#targets = targets;
     this.#targetsText = text;
     this.#targetsVersion += 1;

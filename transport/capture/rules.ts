@@ -163,12 +163,20 @@ function chain(name: string, hook: string, rules: readonly string[]): string {
   return `chain ${name} {\n${[hook, ...rules].filter((line) => line !== "").join("\n")}\n}\n`;
 }
 
+export function isAddress(address: string): boolean {
+  return typeof address === "string" && isIP(address) !== 0 && !address.includes("%");
+}
+
+export function isPort(port: number): boolean {
+  return Number.isInteger(port) && port >= 1 && port <= 65_535;
+}
+
 function addressText(address: string): string {
-  if (typeof address === "string" && isIP(address) !== 0 && !address.includes("%")) return address;
+  if (isAddress(address)) return address;
   throw new Error(`${JSON.stringify(address)} is not an IP address`);
 }
 
 function portText(port: number): string {
-  if (Number.isInteger(port) && port >= 1 && port <= 65_535) return String(port);
+  if (isPort(port)) return String(port);
   throw new Error(`${JSON.stringify(port)} is not a port`);
 }
