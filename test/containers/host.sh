@@ -1,10 +1,13 @@
 #!/bin/sh
 # The first process of a host for tests, in PID, mount, network and UTS namespaces of its own, without a route
-# out. Cgroups and the machine's sysctls are read-only in there. It ends when its input does. $1: its folder.
+# out. Cgroups and the machine's sysctls are read-only in there. It ends when its input does.
+# Arguments: its folder, the checkout, and the program node.
 set -eu
 cd "$1"
 mount -t tmpfs none /run
 mkdir -m 1777 /run/tmp
+mkdir /run/checkout /run/node && mount --bind "$2" /run/checkout
+touch /run/node/node && mount --bind "$3" /run/node/node
 mount -t tmpfs none /dev/shm
 mkdir lib && mount --bind lib /var/lib
 # Podman would replace a server on loopback with a public one.

@@ -6,6 +6,7 @@ import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
   chmodSync,
+  cpSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -17,10 +18,12 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { CLI } from "../integration/fleet.ts";
+import { CHECKOUT, CLI } from "../integration/fleet.ts";
 import { findProgram, isMissing } from "../programs/programs.ts";
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url)).replace(/\/$/, "");
+/** The same inside a host, for users who may not enter the folders above it. */
+export const PUBLIC_ROOT = "/run/checkout";
 export const IMAGE = "localhost/tools";
 const SETUP = fileURLToPath(new URL("host.sh", import.meta.url));
 const WAIT_MS_MAX = 60_000;
@@ -74,13 +77,14 @@ export class ContainerHost implements AsyncDisposable {
     chmodSync(this.folder, 0o755);
     const bin = join(this.folder, "bin");
     mkdirSync(bin);
-    writeFileSync(join(bin, "grapevine"), `#!/bin/sh\nexec "${process.execPath}" "${CLI}" "$@"\n`, {
+    writeFileSync(join(bin, "grapevine"), `#!/bin/sh\nexec node ${this.#command()} "$@"\n`, {
       mode: 0o755,
     });
     this.#env = {
-      PATH: `${bin}:${dirname(process.execPath)}:${process.env["PATH"]}:/usr/sbin:/sbin`,
+      PATH: `${bin}:/run/node:${process.env["PATH"]}:/usr/sbin:/sbin`,
       HOME: this.folder,
       TMPDIR: "/run/tmp",
+      NODE_COMPILE_CACHE: "/run/tmp",
       NO_COLOR: "1",
       CONTAINERS_CONF: join(this.folder, "containers.conf"),
       CONTAINERS_STORAGE_CONF: join(this.folder, "storage.conf"),
@@ -94,10 +98,14 @@ export class ContainerHost implements AsyncDisposable {
       "--uts",
       "--ipc",
     ];
-    this.#init = spawn("unshare", [...namespaces, "sh", SETUP, this.folder], {
-      stdio: ["pipe", "pipe", "inherit"],
-      env: this.#env,
-    });
+    this.#init = spawn(
+      "unshare",
+      [...namespaces, "sh", SETUP, this.folder, ROOT, process.execPath],
+      {
+        stdio: ["pipe", "pipe", "inherit"],
+        env: this.#env,
+      },
+    );
   }
 
   /** `mounts`: further paths of this machine that all containers can read. */
@@ -202,6 +210,15 @@ export class ContainerHost implements AsyncDisposable {
     this.#init.stdin?.end();
     await ended;
     rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  /** The packaged command where there is one, in a folder that the agent's user can read. */
+  #command(): string {
+    if (CLI === CHECKOUT) return `${PUBLIC_ROOT}/cli/grapevine.js`;
+    const copy = join(this.folder, "command");
+    cpSync(dirname(CLI), copy, { recursive: true });
+    chmodSync(copy, 0o755);
+    return join(copy, "grapevine.js");
   }
 
   async #boot(further: readonly string[]): Promise<void> {

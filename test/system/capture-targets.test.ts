@@ -1,7 +1,7 @@
 /** Capture by address and port, as for Kubernetes, in network namespaces on a host of the test's own. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { NamespaceState } from "../../agent/capture/wanted.ts";
-import { ContainerHost, lacksContainers, ROOT, type Started } from "../containers/host.ts";
+import { ContainerHost, lacksContainers, PUBLIC_ROOT, type Started } from "../containers/host.ts";
 import { echoCommand } from "../containers/servers.ts";
 
 const CURL = "curl -sS -m 20";
@@ -23,13 +23,14 @@ const TARGETS = [
   { ...web("10.96.0.1", 81, false), servicePort: 7_000 },
 ];
 /** Many calls, each on a new connection, until the file appears. */
-const LOAD = `let [done, failed] = [0, 0];
+const LOAD = `let [done, failed, isSaid] = [0, 0, ""];
 const call = () => new Promise((resolve) => require("node:http").get("http://10.96.0.1/", { agent: false }, (response) =>
   response.resume().on("end", () => resolve(response.statusCode === 200))).on("error", () => resolve(false)));
 Promise.all([1, 2, 3, 4].map(async () => {
   while (!require("node:fs").existsSync("/run/enough")) {
     if (await call()) done += 1; else failed += 1;
-    if (done === 20) console.log("calling");
+    await new Promise((resolve) => setTimeout(resolve, 10));
+    if (!isSaid && done >= 20) console.log((isSaid = "calling"));
   }
 })).then(() => console.log("failed:", failed));`;
 
@@ -46,7 +47,7 @@ describe.skipIf(lacksContainers())("capturing targets", () => {
     };
     const env = Object.entries(settings).map(([key, value]) => `GRAPEVINE_${key}=${value}`);
     return host.start(
-      `env ${env.join(" ")} CONTROL=/run/${name}/control node ${ROOT}/test/containers/targets/main.ts`,
+      `env ${env.join(" ")} CONTROL=/run/${name}/control node ${PUBLIC_ROOT}/test/containers/targets/main.ts`,
       /^ready$/m,
     );
   };

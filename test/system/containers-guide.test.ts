@@ -38,7 +38,7 @@ it.skipIf(lacksContainers() || isMissing("busybox"))(
         const ready = command.startsWith("grapevine") ? /agent ready/ : /^\d+\n/;
         running.push(await host.start(command.slice(0, -2), ready));
       } else if (output === "") await host.run(command);
-      else await host.until(command, new RegExp(`^${RegExp.escape(output)}$`));
+      else await host.until(command, new RegExp(`^${output.replaceAll(/[^\w\s]/g, "\\$&")}$`));
       if (command === "grapevine leave") expect(await running.at(-1)?.exited).toBe(0);
     }
   },

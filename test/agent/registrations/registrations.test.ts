@@ -94,6 +94,23 @@ describe("Registrations", () => {
     expect(registrations.target(web, "a-8080", 81)).toBeUndefined();
   });
 
+  it("of a platform replace each other, beside those of others, and are refused one by one", async () => {
+    const { disk, changes, registrations } = setUp();
+    await registrations.declare([read({ id: "declared" })]);
+    const [one, two, taken] = [read({ id: "one" }), read({ id: "two" }), read({ id: "declared" })];
+    const refused = await registrations.offer([taken, one]);
+    expect([...refused]).toEqual([
+      [taken, "default/web/declared is registered with this agent already"],
+    ]);
+    await registrations.offer([two]);
+    await registrations.declare([read({ id: "declared" })]);
+    expect(changes.at(-1)?.entries.map(({ id }) => id)).toEqual(["declared", "two"]);
+    const published = changes.length;
+    await registrations.offer([two]);
+    expect([changes.length, disk.rows.size]).toEqual([published, 0]);
+    await expect(registrations.deregister(web, "two")).rejects.toThrow("is a container or a pod");
+  });
+
   it("do not change if the disk fails", async () => {
     const { disk, changes, registrations } = setUp();
     disk.broken = true;

@@ -57,6 +57,16 @@ describe("the resolver of a host", () => {
   });
 });
 
+it.each([
+  ["systemd-resolved", "domain grapevine0 ~mesh shop.svc.cluster.local svc.cluster.local\n"],
+  ["dnsmasq", "server=/svc.cluster.local/127.0.0.1#15053\n"],
+] as const)("%s also learns the domain of Kubernetes' names", (resolver, line) => {
+  const files = host({});
+  const kubernetesNames = { domain: "cluster.local", namespace: "shop" };
+  files.carryOut(planSetup(resolver, { ...NAMES, kubernetesNames }, files));
+  expect(Object.values(files.content()).join()).toContain(line);
+});
+
 describe("a plain resolv.conf", () => {
   const files = (text: string, more: Readonly<Record<string, string>> = {}) =>
     host({ [RESOLV_CONF]: text, ...more });
