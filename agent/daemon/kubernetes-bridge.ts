@@ -9,6 +9,7 @@ import { Bridge } from "../kubernetes/bridge/bridge.ts";
 import { BridgeIdentity } from "../kubernetes/bridge/identity.ts";
 import type { MeshAccess } from "../kubernetes/bridge/publisher.ts";
 import { readBridgeSettings } from "../kubernetes/bridge/settings.ts";
+import { watchClusterConcerns } from "../kubernetes/cluster-concerns.ts";
 import { type Asker, ask } from "../observe/ask.ts";
 import { gatewayAgents } from "../policies/gateway-agents.ts";
 import type { Log } from "../telemetry/log.ts";
@@ -30,6 +31,7 @@ export async function openKubernetesBridge(
   const common = { api, settings, logger, region: config.region ?? "" };
   const identity = new BridgeIdentity({ ...common, dataDir: config.dataDir });
   await identity.establish();
+  const stopped = new AbortController();
   let bridge: Bridge | undefined;
   return {
     start: async ({ parts, certificates }) => {
@@ -47,10 +49,12 @@ export async function openKubernetesBridge(
         },
       });
       parts.observation.concerns.add(concernsOf(bridge, settings.name));
+      parts.observation.concerns.add(watchClusterConcerns(api, settings.namespace, stopped.signal));
     },
     notReady: () => bridge?.notReady() ?? ["the bridge is starting"],
     beforeLeave: async () => bridge?.stop(),
     stop: async () => {
+      stopped.abort();
       await bridge?.stop();
       api.close();
     },

@@ -23,7 +23,7 @@ function definitionOf(kind: string): object {
   const plural = pluralOf(kind);
   const spec = openApiOf(schemaOfKind(kind)?.fields?.["spec"] ?? anything);
   const properties = { spec, status: { type: "object", ...KEEP_ALL } };
-  const accepted = (name: string, field: string, priority = 0) => {
+  const accepted = (name: string, field: string, priority?: number) => {
     const jsonPath = `.status.conditions[?(@.type=="Accepted")].${field}`;
     return { name, type: "string", jsonPath, priority };
   };

@@ -15,7 +15,7 @@ import { base64Field, FILE_VERSION, message, toBase64 } from "./files.ts";
 
 const ISSUED_FILE = "issued.jsonl";
 /** Apart from ISSUED_FILE, whose lines earlier releases take for the certificates of nodes. */
-const DELEGATED_FILE = "delegated.jsonl";
+export const DELEGATED_FILE = "delegated.jsonl";
 const REVOKED_FILE = "revoked.jsonl";
 
 export interface IssuedCertificate {

@@ -34,6 +34,15 @@ export class Entries {
     }
   }
 
+  /** For an entry that both bridges change. It rejects if the other has come between. */
+  async update(key: string, change: (text: string) => string): Promise<void> {
+    const path = `${this.#collection}/${this.name}`;
+    const { metadata, data: stored = {} } = await this.#api.get<DataObject>(path);
+    const text = change(recode(stored, this.#encoding, "utf8")[key] ?? "");
+    const data = recode({ [key]: text }, "utf8", this.#encoding);
+    await this.#api.patch(path, { metadata: { resourceVersion: metadata.resourceVersion }, data });
+  }
+
   async write(entries: Labels): Promise<void> {
     const stored = await this.read();
     if (stored === undefined && (await this.create(entries))) return;

@@ -1,6 +1,7 @@
 /** Where a bridge gets its certificate as an issuer: from a root in the cluster, or from the operator. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { readIssuer } from "../../../core/trust/issuer.ts";
 import { signOfflineRequest } from "../../../core/trust/request.ts";
 import {
   AUTHORITY_FILE,
@@ -12,6 +13,7 @@ import {
   readCertificateFile,
   writeRequestFile,
 } from "../../../transport/identity/certificate-file.ts";
+import { DELEGATED_FILE, type Delegated } from "../../../transport/identity/ledger.ts";
 import { readAuthorityRoots } from "../../../transport/identity/rotation.ts";
 import { certifyIssuer } from "../../../transport/identity/sign.ts";
 import type { KeySigner } from "../../../transport/identity/signing.ts";
@@ -63,22 +65,30 @@ export async function signWithClusterRoot(options: SourceOptions): Promise<Certi
     );
     await secret.create({ [AUTHORITY_FILE]: created });
   }
-  return inScratchFolder(dataDir, (await secret.read()) ?? {}, (dir) => {
+  const { [DELEGATED_FILE]: _, ...files } = (await secret.read()) ?? {};
+  const { file, record } = inScratchFolder(dataDir, files, (dir) => {
     const authority = openAuthority(dir, undefined);
     if (authority.trustDomain !== trustDomain) {
       throw new Error(
         `the Secret ${AUTHORITY_SECRET} is for "${authority.trustDomain}"; set trustDomain to that`,
       );
     }
-    const issuer = certifyIssuer(
-      dir,
-      authority,
-      { ...LIMITS, key: signer.id, name },
-      ISSUER_TTL_MS,
-    );
+    const limits = { ...LIMITS, key: signer.id, name };
+    const certificates = [certifyIssuer(dir, authority, limits, ISSUER_TTL_MS)];
     const { roots, histories } = readAuthorityRoots(dir);
-    return { trustDomain, roots, histories, certificates: [issuer] };
+    const record = readFileSync(join(dir, DELEGATED_FILE), "utf8");
+    return { file: { trustDomain, roots, histories, certificates }, record };
   });
+  // `ca revoke` needs the issuers' latest certificates.
+  await secret.update(DELEGATED_FILE, (ledger) => withoutIssuer(ledger, signer.id) + record);
+  return file;
+}
+
+function withoutIssuer(ledger: string, key: string): string {
+  const lines = ledger.split("\n").filter((line) => line !== "");
+  const keyIn = (line: string) =>
+    readIssuer(Buffer.from((JSON.parse(line) as Delegated).signed, "base64"))?.key;
+  return lines.flatMap((line) => (keyIn(line) === key ? [] : `${line}\n`)).join("");
 }
 
 /** Publishes the bridge's request, and returns the operator's answer if there is one. */

@@ -45,5 +45,5 @@ bridge:
 gateways:
   # Lets the bridges read the Secrets of all namespaces, for the certificates of Gateways.
   secrets: false
-  # The addresses in the status of Gateways, if they are not those of the nodes.
+  # Gateways that name no address get one of these each; the gateway nodes must have them.
   addresses: []

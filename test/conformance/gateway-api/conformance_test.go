@@ -45,6 +45,9 @@ var unsupported = map[features.FeatureName]string{
 }
 
 func TestConformance(t *testing.T) {
+	if *cluster != "" {
+		t.Skip("a real cluster is given")
+	}
 	folder := t.TempDir()
 	mesh, err := StartMesh(folder)
 	require.NoError(t, err)
@@ -75,13 +78,18 @@ func TestConformance(t *testing.T) {
 		ConfigurableOptions: suite.ConfigurableOptions{
 			GatewayClassName: gatewayClass, ConformanceProfiles: wanted,
 			SupportedFeatures: supported(wanted), CleanupTestResources: true,
-			TimeoutConfig: strictTimeouts(), DisableParallelTests: true,
+			TimeoutConfig: strictTimeouts(10 * time.Second), DisableParallelTests: true,
 			Implementation:           confv1.Implementation{Project: "grapevine"},
 			UsableNetworkAddresses:   []v1.GatewaySpecAddress{{Type: &ipAddress, Value: "127.68.0.1"}},
 			UnusableNetworkAddresses: []v1.GatewaySpecAddress{{Type: &ipAddress, Value: "192.0.2.1"}},
 		},
 	})
 	require.NoError(t, err)
+	run(t, conformance)
+}
+
+// run runs the chosen tests, and prints the report.
+func run(t *testing.T, conformance *suite.ConformanceTestSuite) {
 	results := Results{verdict: map[string]string{}}
 	var chosen []suite.ConformanceTest
 	for _, test := range tests.ConformanceTests {
@@ -105,7 +113,7 @@ func TestConformance(t *testing.T) {
 }
 
 // strictTimeouts replace those of up to three minutes, which allow for slower control planes.
-func strictTimeouts() config.TimeoutConfig {
+func strictTimeouts(limit time.Duration) config.TimeoutConfig {
 	timeouts := config.DefaultTimeoutConfig()
 	for _, timeout := range []*time.Duration{
 		&timeouts.GatewayMustHaveAddress, &timeouts.GatewayMustHaveCondition, &timeouts.GatewayStatusMustHaveListeners,
@@ -115,7 +123,7 @@ func strictTimeouts() config.TimeoutConfig {
 		&timeouts.TCPRouteMustHaveCondition, &timeouts.UDPRouteMustHaveCondition, &timeouts.RouteMustHaveParents,
 		&timeouts.LatestObservedGenerationSet, &timeouts.MaxTimeToConsistency,
 	} {
-		*timeout = 10 * time.Second
+		*timeout = limit
 	}
 	return timeouts
 }

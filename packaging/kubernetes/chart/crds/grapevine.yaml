@@ -21,11 +21,9 @@ spec:
         - name: Accepted
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].status
-          priority: 0
         - name: Reason
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].reason
-          priority: 0
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -194,11 +192,9 @@ spec:
         - name: Accepted
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].status
-          priority: 0
         - name: Reason
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].reason
-          priority: 0
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -313,11 +309,9 @@ spec:
         - name: Accepted
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].status
-          priority: 0
         - name: Reason
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].reason
-          priority: 0
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -423,11 +417,9 @@ spec:
         - name: Accepted
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].status
-          priority: 0
         - name: Reason
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].reason
-          priority: 0
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
@@ -522,11 +514,9 @@ spec:
         - name: Accepted
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].status
-          priority: 0
         - name: Reason
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].reason
-          priority: 0
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
