@@ -1,5 +1,5 @@
 /** `grapevine agent --kubernetes node`: it offers the pods of its node, captures their calls and guards their ports. */
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { GrapevineError } from "../../core/errors.ts";
@@ -95,6 +95,7 @@ class KubernetesNode implements Platform<Agent> {
       folder: NAMESPACES_FOLDER,
       objects: this.#objects,
       files,
+      bootId: readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim(),
       capture,
       rights,
       view: () => parts.node.view(),

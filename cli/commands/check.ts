@@ -3,6 +3,7 @@ import type { NodeStatus } from "../../agent/api/node.ts";
 import type { MemberShape } from "../../agent/api/shapes.ts";
 import type { NodeRow, Nodes } from "../../observe/contract.ts";
 import { formatDuration, plural } from "../../observe/format.ts";
+import { checkCapture } from "../capture-check.ts";
 import type { Command } from "../command.ts";
 import { type Dialed, dial } from "../dial.ts";
 import { checkHost, type HostCheck } from "../host-checks.ts";
@@ -40,7 +41,7 @@ export const command: Command = {
       agent.get("/v1/mesh/nodes"),
     ])) as [NodeStatus, MemberShape[], { namespace: string; name: string }[], Nodes];
     const keys = services.map(({ namespace, name }) => `${namespace}/${name}`);
-    const host = await checkHost(status, nodes.nodes, keys);
+    const host = [...(await checkHost(status, nodes.nodes, keys)), ...(await checkCapture(agent))];
     const others = members.filter(
       ({ self, status: state, revoked, replaced }) =>
         !self && state !== "left" && !revoked && !replaced,

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { TOOLS_IMAGE } from "./images.ts";
 import { type Host, until } from "./lab.ts";
-import { agentPods, CHART, ensureMesh, rolledOut, SYSTEM } from "./mesh.ts";
+import { agentPods, CHART, ensureMesh, findings, rolledOut, SYSTEM } from "./mesh.ts";
 import { east, HAS_NO_LAB, IS_LONG, lab } from "./shared-lab.ts";
 import {
   allReady,
@@ -108,6 +108,9 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
     try {
       const crashed = await agentProcess("n1");
       expect(crashed).toMatch(/^\d+$/);
+      // To the next agent, this looks like a reboot.
+      const input = JSON.stringify({ version: 1, content: "another" });
+      await lab.run("n1", ["sh", "-c", "cat >/var/lib/grapevine-node/boot.json"], { input });
       await lab.run("lab", ["sh", "-c", `kill -KILL ${crashed}`]);
       await until(async () => !(await agentProcess("n1")).split("\n").includes(crashed));
       expect(await inPodsOf("n1", `curl -sS -m 120 ${address} 2>&1`)).toMatch(/life\/sa\/web/);
@@ -115,6 +118,10 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
       await east.startApiServer();
     }
     await until(() => curl(east, WEB, "reviews"));
+    const titles = async () => (await findings(east)).map(({ title }) => title);
+    await until(async () =>
+      (await titles()).includes("Pods started before the agent when n1 rebooted"),
+    );
     if (OUTAGE_MS === 0) return;
     const outage = async () => {
       await east.stopApiServer();

@@ -146,6 +146,12 @@ describe.skipIf(HAS_NO_LAB)("pods", () => {
   it("are named by the commands, and by the verdict if they are not captured", async () => {
     expect(await grapevine(east, "n1", "services pods/reviews")).toMatch(/reviews-\w+ .*n2/);
     expect(await grapevine(east, "n1", "capture list")).toMatch(/pods\/web .*captured/);
+    expect(await grapevine(east, "n1", "check")).toMatch(/capture +\d+ pods captured/);
+    const id = /grapevine-request-id: (\S+)/i.exec(await curl(east, BATCH, "-i reviews"))?.[1];
+    await until(
+      async () => /pods\/(?:sa\/)?batch/.test(await grapevine(east, "n1", `explain ${id}`)),
+      20_000,
+    );
     await east.apply(pod("pods/monitor", "n2", { spec: { hostNetwork: true } }));
     const uncaptured = async () =>
       (await findings(east)).filter(({ rule }) => rule === "uncaptured");

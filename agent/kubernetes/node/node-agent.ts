@@ -15,7 +15,7 @@ import { NodeModel, type Plan } from "./model.ts";
 import type { NodeFiles } from "./node-files.ts";
 import type { SurveyedNamespace } from "./placement.ts";
 import { type Adopted, routedServices } from "./targets.ts";
-import { platformTrouble, type Trouble, TroubleLog, unoffered } from "./troubles.ts";
+import { platformTrouble, startedEarly, type Trouble, TroubleLog, unoffered } from "./troubles.ts";
 
 /** The file of a namespace appears before the namespace is mounted on it, and its processes come later still. */
 const SURVEY_DELAYS_MS = [0, 20, 100, 500];
@@ -23,6 +23,7 @@ const SURVEY_DELAYS_MS = [0, 20, 100, 500];
 const SURVEY_INTERVAL_MS = 10_000;
 /** In a large mesh, the view changes all the time. */
 const MESH_BATCH_MS = 100;
+const EARLY_SHOWN_MS = 15 * 60_000;
 
 export interface NodeAgentOptions {
   readonly place: Place;
@@ -30,6 +31,8 @@ export interface NodeAgentOptions {
   readonly folder: string;
   readonly objects: Pick<ClusterObjects, "current" | "problem">;
   readonly files: NodeFiles;
+  /** Changes with each start of the node. */
+  readonly bootId: string;
   readonly capture: Pick<Capture, "set" | "survey" | "states">;
   readonly rights: {
     require(rights: PodRights): void;
@@ -60,6 +63,8 @@ export class NodeAgent {
   #batch: NodeJS.Timeout | undefined;
   #unready = "the objects of the cluster have not arrived";
   #isGuarding = true;
+  /** The pods that ran before the agent, after a reboot of their node. */
+  #early: { readonly names: readonly string[]; readonly untilMs: number } | undefined;
 
   constructor(options: NodeAgentOptions) {
     this.#options = options;
@@ -123,6 +128,7 @@ export class NodeAgent {
       // The pod of a namespace that has just appeared may have arrived meanwhile.
       const plan = this.#plan(this.#options.objects.current ?? objects);
       rights.require(plan.rights);
+      this.#early ??= this.#findEarly(plan);
       await this.#apply(plan);
       troubles = [...plan.troubles, ...this.#refused];
       if (this.#unready !== "") this.#unready = this.#whyUnready(plan);
@@ -168,7 +174,16 @@ export class NodeAgent {
       );
     }
     applied.instances = instancesText;
-    await captured;
+    // Later on, a pod that ends must not wait for the rules of all others.
+    if (this.#unready !== "") await captured;
+  }
+
+  #findEarly({ capture }: Plan) {
+    const { files, bootId } = this.#options;
+    const hasRebooted = (files.read("boot") ?? bootId) !== bootId;
+    files.write("boot", bootId);
+    const names = hasRebooted ? capture.namespaces.map(({ name }) => name) : [];
+    return { names, untilMs: Date.now() + EARLY_SHOWN_MS };
   }
 
   #whyUnready({ rights: { workloads, services } }: Plan): string {
@@ -184,6 +199,8 @@ export class NodeAgent {
   #ownTroubles(): Trouble[] {
     const { objects, files, place } = this.#options;
     const troubles: Trouble[] = [];
+    const { names = [], untilMs = 0 } = this.#early ?? {};
+    if (names.length > 0 && Date.now() < untilMs) troubles.push(startedEarly(names, place.node));
     if (objects.problem !== "") {
       const title = "Agents cannot watch the API server";
       const reason = `Calls go on, but changes of pods and Services are not noticed. On ${place.node}: ${objects.problem}.`;

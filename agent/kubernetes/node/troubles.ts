@@ -92,6 +92,15 @@ export function unoffered(service: string, node: string, reason: string): Troubl
   );
 }
 
+export function startedEarly(pods: readonly string[], node: string): Trouble {
+  const trouble = platformTrouble(
+    `Pods started before the agent when ${node} rebooted`,
+    `${listNames(pods, NAMED_MAX)} may still have connections that bypass the mesh. New ones are captured.`,
+    "Restart those that keep connections open; drain a node before you reboot it",
+  );
+  return { ...trouble, mayPass: false };
+}
+
 export function shutOut(service: Service, setting: string): Trouble {
   return platformTrouble(
     `No pod can call ${keyOf(service)}`,
