@@ -44,6 +44,7 @@ const BENCHES: Readonly<Record<string, () => Promise<Bench>>> = {
   sizes: () => import("./sizes/bench.ts"),
   soak: () => import("./soak/bench.ts"),
   footprint: () => import("./footprint/bench.ts"),
+  node: () => import("./node/bench.ts"),
 };
 
 const USAGE = `usage: npm run bench -- NAME [--json] [--rounds N] [--seconds S] [--minutes M] [--only PART] [--nodes N]

@@ -51,7 +51,7 @@ export function writeImage({ name, layers, config }: Image, file: string): void 
 }
 
 /** Copies a program to /bin of a layer, with the libraries that it needs. */
-function addProgram(root: string, name: string, path: string): void {
+export function addProgram(root: string, name: string, path: string): void {
   cpSync(realpathSync(path), join(root, "bin", name));
   const { stdout } = spawnSync("ldd", [path], { encoding: "utf8" });
   for (const library of stdout.match(/\/\S+/g) ?? []) {

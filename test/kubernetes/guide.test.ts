@@ -1,0 +1,182 @@
+/** The commands of docs/kubernetes.md, and then the rest of the shop. The tests build on each other. */
+import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import type { RequestDetail } from "../../observe/contract.ts";
+import { isMissing } from "../programs/programs.ts";
+import { installGatewayApi } from "./gateway-api.ts";
+import { addProgram, toolsImage } from "./images.ts";
+import { ADDRESSES, type Host, until } from "./lab.ts";
+import { grapevine, rolledOut } from "./mesh.ts";
+import { east, HAS_NO_LAB, lab } from "./shared-lab.ts";
+import { answers, curl } from "./workloads.ts";
+
+const SHOP = "examples/bookstore";
+const SHOPPER = "bookstore/shopper";
+const PYTHON = "/usr/bin/python3";
+const work = lab.file("guide");
+const blocks = [...readFileSync("docs/kubernetes.md", "utf8").matchAll(/^```sh\n(.*?)^```/gms)].map(
+  ([, text]) => text ?? "",
+);
+const used = new Set<string>();
+
+/** Runs the block that contains these words. */
+function follow(
+  words: string,
+  host: Host = "lab",
+  around = (block: string) => block,
+): Promise<string> {
+  const block = blocks.find((each) => each.includes(words));
+  if (block === undefined) throw new Error(`the guide has no block with "${words}"`);
+  used.add(block);
+  const env = {
+    REGISTRY: "localhost",
+    TAG: "test",
+    BRIDGE: ADDRESSES.n1,
+    GRAPEVINE_CA_PASSPHRASE: "",
+  };
+  const script = `cd ${work}; PATH=${work}/bin:$PATH; ${around(block)}`;
+  return lab.run(host, ["bash", "-eo", "pipefail", "-c", script], { env });
+}
+
+async function loadShop(): Promise<void> {
+  const root = join(work, "layer");
+  cpSync(SHOP, join(root, "shop"), { recursive: true });
+  const env = {
+    ...process.env,
+    CGO_ENABLED: "0",
+    GOTOOLCHAIN: "local",
+    GOFLAGS: "-buildvcs=false",
+  };
+  execFileSync("go", ["build", "-o", "reviews"], { cwd: join(root, "shop/reviews"), env });
+  addProgram(root, "python3", PYTHON);
+  const library = execFileSync(
+    PYTHON,
+    ["-c", "import sysconfig; print(sysconfig.get_path('stdlib'), end='')"],
+    { encoding: "utf8" },
+  );
+  const filter = (path: string) => !/\/(?:config-[^/]*|test|sitecustomize\.py)$/.test(path);
+  cpSync(library, join(root, library), { recursive: true, filter });
+  await lab.load({
+    name: "localhost/bookstore:1",
+    layers: [...toolsImage(lab.folder).layers, root],
+  });
+}
+
+const apply = (name: string) => east.kubectl("apply", "-f", `${SHOP}/policies/${name}.yaml`);
+const as = (user: string, url = "storefront:9080/books/1") => `-H x-user:${user} ${url}`;
+const SECOND = "reviews-v2:9080/reviews/1";
+
+describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
+  beforeAll(async () => {
+    rmSync(work, { recursive: true, force: true });
+    mkdirSync(join(work, "bin"), { recursive: true });
+    for (const name of ["packaging", "examples"]) symlinkSync(resolve(name), join(work, name));
+    const command = `#!/bin/sh\nexec node ${lab.file("agent-layer/opt/grapevine/app/grapevine.js")} "$@"\n`;
+    writeFileSync(join(work, "bin/grapevine"), command, { mode: 0o755 });
+    await loadShop();
+    await installGatewayApi(east);
+  });
+  afterAll(async () => {
+    await lab.attempt("h1", [
+      "sh",
+      "-c",
+      `kill $(cat ${work}/jobs); ${work}/bin/grapevine leave; rm -rf /var/lib/grapevine`,
+    ]);
+    await east.kubectl("delete", "namespace", "bookstore", "--wait=false", "--ignore-not-found");
+  });
+
+  it("leads from nothing to a canary", async () => {
+    await follow("helm upgrade --install");
+    await rolledOut(east);
+    await follow("create namespace bookstore");
+    await follow("shift.yaml");
+    await until(async () => (await follow("grep -c")) === "5\n");
+    const shown = await follow("grapevine services", "lab", (block) => `set +e; ${block}`);
+    expect(shown).toMatch(/^The mesh is/m);
+    expect(shown).toMatch(/reviews-v2-\S+ .*k8s-n[12]-[ab]/);
+  });
+
+  it("moves the catalog to a bare host, which also calls pods", async () => {
+    await follow("ca issue");
+    await follow("--identity", "h1", (block) => `exec >h1.log 2>&1; ${block}\necho $! >jobs`);
+    await until(async () => / h1 /.test(await grapevine(east, "n1", "services bookstore/catalog")));
+    await follow("--replicas 0");
+    await east.kubectl(
+      "-n",
+      "bookstore",
+      "wait",
+      "--for=delete",
+      "pod",
+      "-l",
+      "app=catalog",
+      "--timeout=200s",
+    );
+    await answers(east, SHOPPER, as("anyone"), /Middlemarch/);
+    const fromHost = [
+      "curl",
+      "-sSf",
+      "-x",
+      "127.0.0.1:15001",
+      "http://ratings.bookstore.mesh:9080/ratings/1",
+    ];
+    expect(await until(() => lab.run("h1", fromHost))).toContain('"stars":5');
+    expect(blocks.filter((block) => !used.has(block))).toEqual([]);
+  });
+
+  it("routes by version", async () => {
+    await apply("by-version");
+    await until(
+      async () => !(await curl(east, SHOPPER, "'storefront:9080/books/[1-12]'")).includes('"v2"'),
+    );
+    await answers(east, SHOPPER, as("tester"), /"stars": 5.*"v2"/);
+  });
+
+  it("connects the calls of a page to one trace, across pods and the host", async () => {
+    const trace = randomBytes(16).toString("hex");
+    await curl(east, SHOPPER, `-H traceparent:00-${trace}-0123456789abcdef-01 ${as("tester")}`);
+    await until(async () => {
+      const ask = `curl -s --unix-socket /run/grapevine/agent.sock http://agent/v1/mesh/requests/${trace}`;
+      const { hops } = JSON.parse(
+        await east.exec("grapevine-system/grapevine-bridge-0", ask),
+      ) as RequestDetail;
+      expect(
+        hops.map(({ depth, record }) => [depth, record.caller?.split("/").at(-1), record.path]),
+      ).toEqual([
+        [0, "shopper", "/books/1"],
+        [1, "storefront", "/books/1"],
+        [1, "storefront", "/reviews/1"],
+        [2, "reviews", "/ratings/1"],
+      ]);
+    }, 30_000);
+  });
+
+  it("mirrors requests", async () => {
+    await apply("mirror");
+    await until(async () => {
+      expect(await curl(east, SHOPPER, as("anyone", "storefront:9080/books/777"))).toContain(
+        '"v1"',
+      );
+      return (await east.kubectl("-n", "bookstore", "logs", "deployment/reviews-v2")).includes(
+        "/reviews/777",
+      );
+    });
+  });
+
+  it("injects a fault for one user, and ends a slow call", async () => {
+    for (const name of ["fault", "timeout"]) await apply(name);
+    await answers(east, SHOPPER, as("unlucky", SECOND), /"error":503/);
+    await until(async () =>
+      /"error":504/.test(await curl(east, SHOPPER, as("patient", SECOND), 10)),
+    );
+    await answers(east, SHOPPER, as("anyone", SECOND), /"stars":5/);
+  });
+
+  it("admits only reviews to ratings", async () => {
+    await apply("access");
+    await answers(east, SHOPPER, "ratings:9080/ratings/1", /does not admit/);
+    await answers(east, SHOPPER, as("anyone", SECOND), /"stars":5/);
+  });
+});
