@@ -46,10 +46,19 @@ export interface Client {
   readonly via: readonly string[];
 }
 
+/** The place of an instance. A host's instances of one service are numbered from 0. */
+export interface Slot {
+  readonly host: string;
+  readonly number: number;
+}
+
 export interface Service {
   readonly name: string;
   readonly key: ServiceKey;
+  /** Each once. */
   readonly hosts: readonly string[];
+  /** The first instance of each host, then the second ones, and so on. */
+  readonly slots: readonly Slot[];
   readonly protocol: "http" | "grpc" | "actor";
   readonly port: number;
   readonly passesTrace: boolean;
@@ -109,6 +118,16 @@ export class Mesh {
   /** The hosts that these names of hosts and zones stand for. */
   hostsAt(...places: readonly string[]): string[] {
     return [...new Set(places.flatMap((place) => this.zones.get(place) ?? place))];
+  }
+
+  /** A place that is named twice has two instances; a host that is also in a named zone has one. */
+  #slotsAt(places: readonly string[]): Slot[] {
+    const mentions = [...Map.groupBy(places, (place) => place)];
+    const rounds = Math.max(0, ...mentions.map(([, all]) => all.length));
+    return Array.from({ length: rounds }, (_, number) => {
+      const left = mentions.flatMap(([place, all]) => (all.length > number ? place : []));
+      return this.hostsAt(...left).map((host) => ({ host, number }));
+    }).flat();
   }
 
   #fullName(name: string): ServiceKey {
@@ -171,6 +190,7 @@ export class Mesh {
       name,
       key: actor === undefined ? key : actorService(key),
       hosts: this.hostsAt(...spec.hosts),
+      slots: this.#slotsAt(spec.hosts),
       protocol: actor === undefined ? (spec.protocol ?? "http") : "actor",
       port: spec.port ?? PORT,
       passesTrace: this.#read(`${name}.traceparent`, amounts.flag, spec.traceparent ?? false) === 1,

@@ -1,5 +1,4 @@
 /** One run: production nodes in virtual time, the applications of a mesh file, and a scenario. */
-import type { ServiceKey } from "../core/types.ts";
 import { withoutAmbient } from "../lab/ambient.ts";
 import { createKeyRing } from "../lab/keys.ts";
 import { DIRECTORY_DEFAULTS } from "../membership/directory/directory.ts";
@@ -172,8 +171,7 @@ class Run {
       zones: [...zones.keys()],
       hosts: [...zones.values()].flatMap((names, zone) => names.map((name) => ({ name, zone }))),
       policies: inForce(policies, namespace),
-      serve: (agent, { service }, head, answer) =>
-        applications.serve(agent, service as ServiceKey, head, answer),
+      serve: (agent, to, head, answer) => applications.serve(agent, to, head, answer),
       onJoined: (agent) => {
         applications.hostActors(agent);
         probe?.onJoined(agent);
@@ -186,9 +184,9 @@ class Run {
     const fleet = this.#fleet;
     const byName = new Map(fleet.hosts.map((host) => [host.name, host]));
     for (const service of this.#mesh.services.values()) {
-      for (const name of service.protocol === "actor" ? [] : service.hosts) {
-        const host = byName.get(name) as Host;
-        const entry = entryOf(service, host);
+      for (const slot of service.protocol === "actor" ? [] : service.slots) {
+        const host = byName.get(slot.host) as Host;
+        const entry = entryOf(service, host, slot.number);
         host.disk.putRegistration(instanceKey(entry), entry);
       }
     }

@@ -59,18 +59,21 @@ export function join(visits: readonly Visit[], sent: readonly Sent[]): JoinedVis
     (one, other) => one.record.startedWallMs - other.record.startedWallMs,
   );
   for (const call of inOrder) {
-    const { startedWallMs, service } = call.record;
+    const { startedWallMs, durationMs, service } = call.record;
     const same = byTrace.get(`${call.from} ${traceIdOf(call.record)}`) ?? [];
     const running = same.slice(0, CANDIDATES_MAX).filter(({ atMs, ms }) => {
       return atMs - ROUNDING_MS <= startedWallMs && startedWallMs <= atMs + ms + ROUNDING_MS;
     });
-    // One trace can be at an instance several times at once; its calls are then shared out.
+    // One trace can be at an instance several times at once. Its calls are then shared out among
+    // the visits that have waited for them, and the visit that ended first has the least choice.
+    const endMs = startedWallMs + durationMs - ROUNDING_MS;
+    const waiting = running.filter(({ atMs, ms }) => atMs + ms >= endMs);
     const made = ({ calls }: JoinedVisit) =>
       calls.filter(({ record }) => record.service === service).length;
-    const [first, ...others] = running;
-    others
-      .reduce((best, visit) => (made(visit) < made(best) ? visit : best), first as JoinedVisit)
-      ?.calls.push(call);
+    const [best] = (waiting.length > 0 ? waiting : running).sort(
+      (one, other) => made(one) - made(other) || one.atMs + one.ms - other.atMs - other.ms,
+    );
+    best?.calls.push(call);
   }
   return joined;
 }

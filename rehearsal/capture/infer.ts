@@ -101,8 +101,10 @@ class Inference {
       "TCP services, and actor types whose calls are in no trace, are left out",
       keys(offered.filter((each) => !carried.includes(each))),
     );
-    const crowded = carried.filter(({ hosts }) => new Set(hosts).size < hosts.length);
-    this.#note("Several instances on one host count as one", keys(crowded));
+    const crowded = carried.filter(
+      ({ hosts, protocol }) => protocol === "actor" && new Set(hosts).size < hosts.length,
+    );
+    this.#note("Several programs that host an actor type on one host count as one", keys(crowded));
     this.#note("These agents did not answer, so their traffic is missing", profile.silent);
     const cut = profile.profiles.filter(({ dropped }) => dropped > 0).map(({ agent }) => agent);
     this.#note("These agents reported only their busiest calls", cut);
@@ -233,7 +235,7 @@ class Inference {
     if (protocol === "actor") return actorSpecOf(hosts, this.traffic.to(key));
     const served = this.traffic.served(key);
     const place = {
-      hosts: [...new Set(hosts)].sort(),
+      hosts: hosts.toSorted(),
       ...(protocol === "grpc" && { protocol: "grpc" as const }),
       ...(port !== HTTP_PORT && { port }),
     };

@@ -92,6 +92,12 @@ class Review {
       if (actor === undefined || service[field] === undefined) continue;
       this.#blame([...path, field], "has no effect on actors, which take one call at a time each");
     }
+    if (actor !== undefined && new Set(hosts).size < hosts.length) {
+      this.#blame(
+        [...path, "hosts"],
+        "names a place twice, but a host has an actor type only once",
+      );
+    }
     if (typeof time !== "object") return;
     let lastMs = 0;
     const percentOf = (key: string) => Number(key.slice(1));

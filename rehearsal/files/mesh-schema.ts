@@ -192,7 +192,10 @@ const QUANTILES = map(text("a percentile such as p50", /^p(?!0+$)\d{1,2}(?:\.\d+
 const KEYS = amount("a whole number from 1 to 10000000", amounts.count, 1, 10_000_000);
 
 const SERVICE_FIELDS = {
-  hosts: about("Hosts, or whole zones, with one instance each.", list(PLACE, 0, HOSTS_MAX)),
+  hosts: about(
+    "Hosts, or whole zones, with one instance each; name one twice for two.",
+    list(PLACE, 0, HOSTS_MAX),
+  ),
   time: about("Its own time, without calls and queue.", either(isRecord, QUANTILES, TIME)),
   errors: about("The share of requests that fail by themselves. Default 0%.", SHARE),
   workers: about(

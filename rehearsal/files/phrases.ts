@@ -40,6 +40,8 @@ export interface Expectation {
   readonly isInclusive: boolean;
 }
 
+const INSTANCES_MAX = 1_000;
+
 /** Thrown by the readers of phrases. */
 export class PhraseError extends Error {
   readonly problem: Problem;
@@ -83,8 +85,8 @@ export function readStep(phrase: string, mesh: Mesh): Step {
   if (mesh.services.get(found.service)?.protocol === "actor" && ["kill", "scale"].includes(verb)) {
     throw new PhraseError(`${verb} is not available for actor types; kill or restart their hosts`);
   }
-  if (verb === "scale" && by > mesh.hosts.length) {
-    throw new PhraseError(`each instance needs a host, and there are ${mesh.hosts.length}`);
+  if (verb === "scale" && by > INSTANCES_MAX) {
+    throw new PhraseError(`a service has at most ${INSTANCES_MAX} instances`);
   }
   return { ...times, on: "service", verb: verb as ServiceVerb, ...found, by };
 }

@@ -8,6 +8,7 @@ import { GrapevineError } from "../../core/errors.ts";
 import type { RequestHead, ResponseHead } from "../../core/http/message.ts";
 import { fieldValue, NO_FIELDS } from "../../core/http/syntax.ts";
 import type { Exchange, ExchangeObserver } from "../../core/memory/exchange.ts";
+import type { AttemptContext } from "../../core/memory/memory-instance.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { SimEvent } from "../../sim/engine/agenda.ts";
 import { drawBelow, drawFloat, mix } from "../../sim/engine/draws.ts";
@@ -57,13 +58,14 @@ class Work implements Job, Exchange {
     applications: Applications,
     agent: SimAgent,
     service: Service,
+    instance: string,
     key: number,
     answer: ExchangeObserver | Done,
   ) {
     this.#applications = applications;
     this.#agent = agent;
     this.#service = service;
-    this.#instance = applications.instanceOf(agent, service);
+    this.#instance = applications.instanceOf(agent, service, instance);
     this.#answer = answer;
     const flight = applications.flights.get(key);
     this.#flight = flight;
@@ -172,7 +174,7 @@ export class Applications {
   readonly #services = new Map<ServiceKey, Service>();
   readonly #standIns: Waits | undefined;
   /** They end with the process of their agent, since faults take whole hosts. */
-  readonly #instances = new WeakMap<SimAgent, Map<Service, Instance>>();
+  readonly #instances = new WeakMap<SimAgent, Map<Service, Map<string, Instance>>>();
   /** By "SERVICE@HOST". */
   readonly #troubles = new Map<string, readonly Trouble[]>();
 
@@ -211,12 +213,17 @@ export class Applications {
     return flight;
   }
 
-  serve(agent: SimAgent, to: ServiceKey, request: RequestHead, answer: ExchangeObserver): Exchange {
+  serve(
+    agent: SimAgent,
+    to: AttemptContext,
+    request: RequestHead,
+    answer: ExchangeObserver,
+  ): Exchange {
     const key = Number(fieldValue(request.headers, KEY_FIELD));
-    const service = this.#services.get(to) as Service;
+    const service = this.#services.get(to.service as ServiceKey) as Service;
     const flight = service.passesTrace ? this.flights.get(key) : undefined;
     if (flight !== undefined) flight.traceparent = fieldValue(request.headers, "traceparent");
-    return new Work(this, agent, service, key, answer).arrive();
+    return new Work(this, agent, service, to.instance, key, answer).arrive();
   }
 
   hostActors(agent: SimAgent): void {
@@ -225,7 +232,7 @@ export class Applications {
       .map((service) => {
         const turn = (key: number) => {
           const result = new Later<string>();
-          new Work(this, agent, service, key, (cause) => result.settle(cause ?? "")).arrive();
+          new Work(this, agent, service, "", key, (cause) => result.settle(cause ?? "")).arrive();
           return result;
         };
         return defineActor(actorTypeOf(service.key), () => ({ [ACTOR_METHOD]: turn }));
@@ -233,12 +240,14 @@ export class Applications {
     if (types.length > 0) agent.node.actors.host(types, `host-${agent.host.index}`, "simulated");
   }
 
-  instanceOf(agent: SimAgent, service: Service): Instance {
-    const known = this.#instances.get(agent)?.get(service);
+  instanceOf(agent: SimAgent, service: Service, id: string): Instance {
+    const known = this.#instances.get(agent)?.get(service)?.get(id);
     if (known !== undefined) return known;
     const instance = new Instance(service.workers);
     instance.setTroubles(this.#troubles.get(`${service.name}@${agent.host.name}`) ?? []);
-    this.#instances.set(agent, (this.#instances.get(agent) ?? new Map()).set(service, instance));
+    const ofAgent = this.#instances.get(agent) ?? new Map<Service, Map<string, Instance>>();
+    ofAgent.set(service, (ofAgent.get(service) ?? new Map()).set(id, instance));
+    this.#instances.set(agent, ofAgent);
     return instance;
   }
 
@@ -247,7 +256,8 @@ export class Applications {
     const name = `${service.name}@${host.name}`;
     const set = (troubles: readonly Trouble[]) => {
       this.#troubles.set(name, troubles);
-      if (host.agent !== undefined) this.instanceOf(host.agent, service).setTroubles(troubles);
+      const running = host.agent && this.#instances.get(host.agent)?.get(service);
+      for (const instance of running?.values() ?? []) instance.setTroubles(troubles);
     };
     set([...(this.#troubles.get(name) ?? []), trouble]);
     return () => set(this.#troubles.get(name)?.filter((each) => each !== trouble) ?? []);

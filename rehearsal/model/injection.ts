@@ -6,13 +6,19 @@ import { MachineFaults } from "../../sim/faults/machine-faults.ts";
 import type { Fleet } from "../../sim/node/fleet.ts";
 import type { Host } from "../../sim/node/host.ts";
 import type { HostVerb, Step } from "../files/phrases.ts";
-import type { Mesh, Service } from "../mesh.ts";
+import type { Mesh, Service, Slot } from "../mesh.ts";
 import type { Applications } from "./applications.ts";
 
-export function entryOf({ key, protocol, port }: Service, host: Host): InstanceEntry {
+export function entryOf(
+  { key, protocol, port }: Service,
+  host: Host,
+  number: number,
+): InstanceEntry {
   const [namespace = "", name = ""] = key.split("/");
   const label = host.name.toLowerCase().replace(/[^a-z0-9]+/g, "-");
-  const id = label === host.name && label.length < 50 ? `${label}-${port}` : `host-${host.index}`;
+  const first =
+    label === host.name && label.length < 50 ? `${label}-${port}` : `host-${host.index}`;
+  const id = number === 0 ? first : `${first}-n${number + 1}`;
   const address = "127.0.0.1:8080";
   return {
     namespace,
@@ -29,22 +35,23 @@ export function entryOf({ key, protocol, port }: Service, host: Host): InstanceE
 
 /** The hosts with the fewest instances first. */
 export function byRoom(mesh: Mesh, hosts: readonly string[]): string[] {
-  const instances = [...mesh.services.values()].flatMap((service) => service.hosts);
-  const byHost = Map.groupBy(instances, (host) => host);
+  const instances = [...mesh.services.values()].flatMap((service) => service.slots);
+  const byHost = Map.groupBy(instances, ({ host }) => host);
   const count = (host: string) => byHost.get(host)?.length ?? 0;
   return hosts.toSorted((one, other) => count(one) - count(other));
 }
 
 /** Where instances start, and where they stop, for a service to have this many. */
-export function scaling(mesh: Mesh, { hosts }: Service, instances: number) {
-  const free = byRoom(
-    mesh,
-    mesh.hosts.filter((host) => !hosts.includes(host)),
-  );
-  return {
-    added: free.slice(0, Math.max(0, instances - hosts.length)),
-    removed: hosts.slice(instances),
-  };
+function scaling(mesh: Mesh, { slots }: Service, instances: number) {
+  const taken = new Set(slots.map(({ host, number }) => `${host} ${number}`));
+  const roomiest = byRoom(mesh, mesh.hosts);
+  const wanted = Math.max(0, instances - slots.length);
+  const free: Slot[] = [];
+  for (let number = 0; free.length < wanted; number += 1) {
+    const hosts = roomiest.filter((host) => !taken.has(`${host} ${number}`));
+    free.push(...hosts.map((host) => ({ host, number })));
+  }
+  return { added: free.slice(0, wanted), removed: slots.slice(instances) };
 }
 
 export class Injection {
@@ -94,15 +101,20 @@ export class Injection {
 
   #scale(service: Service, instances: number): (() => void)[] {
     const { added, removed } = scaling(this.#mesh, service, instances);
-    return this.#named([...added, ...removed]).map((host) => {
-      const isAdded = added.includes(host.name);
-      this.#offer(service, host, isAdded);
-      return () => this.#offer(service, host, !isAdded);
+    return [...added, ...removed].map((slot) => {
+      const isAdded = added.includes(slot);
+      this.#offer(service, slot, isAdded);
+      return () => this.#offer(service, slot, !isAdded);
     });
   }
 
-  #offer(service: Service, host: Host, isOffered: boolean): void {
-    const [entry, { world }, { agent, disk }] = [entryOf(service, host), this.#site.fleet, host];
+  #offer(service: Service, slot: Slot, isOffered: boolean): void {
+    const [host] = this.#named([slot.host]) as [Host];
+    const [entry, { world }, { agent, disk }] = [
+      entryOf(service, host, slot.number),
+      this.#site.fleet,
+      host,
+    ];
     if (isOffered) disk.putRegistration(instanceKey(entry), entry);
     else disk.deleteRegistration(instanceKey(entry));
     if (agent !== undefined) world.plan(world.now, agent.lane, "application", () => agent.offer());

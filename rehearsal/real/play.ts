@@ -18,10 +18,13 @@ const HOSTS_MAX = 12;
 const DRAIN_MS_MAX = 10_000;
 
 /** Throws if a real run would leave something out. */
-export function checkReal({ hosts, policies }: Mesh, { steps }: Scenario): void {
+export function checkReal({ hosts, services, policies }: Mesh, { steps }: Scenario): void {
   const lacks = Object.entries({
     "a system without /proc": !Dialers.isPossible,
     [`more than ${HOSTS_MAX} hosts`]: hosts.length > HOSTS_MAX,
+    "several instances of a service on one host": [...services.values()].some(({ slots }) =>
+      slots.some(({ number }) => number > 0),
+    ),
     "access policies": policies.some(({ kind }) => kind === "AccessPolicy"),
     "killing or scaling instances": steps.some(
       (step) => step.on === "service" && ["kill", "scale"].includes(step.verb),

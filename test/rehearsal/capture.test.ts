@@ -44,7 +44,8 @@ const graphOf = ({ services }: Mesh) =>
 const quantileOf = ({ timesUs }: Service, share: number) =>
   Number(timesUs[Math.floor(share * timesUs.length)]);
 
-it.each(Array.from({ length: SEEDS }, (_, at) => at + 1))(
+// In mesh 30, a trace is at one instance twice at the same time.
+it.each([...new Set([30, ...Array.from({ length: SEEDS }, (_, at) => at + 1)])])(
   "a random mesh comes back: seed %i",
   (seed) => {
     const text = randomMesh(seed);
@@ -151,4 +152,12 @@ it("an actor type comes back if its calls are traced, and is named in a note if 
   expect(captureOf(withCart(false)).notes.join()).toContain(
     "in no trace, are left out: default/back",
   );
+});
+
+it("several instances on one host come back, as the pods of a node are", () => {
+  const text = shop("traceparent: true, calls: [back]").replace(
+    "back: { hosts: [b]",
+    "back: { hosts: [a, b, b]",
+  );
+  expect(captureOf(text, { for: "10s" }).spec.services["back"]?.hosts).toEqual(["a", "b", "b"]);
 });

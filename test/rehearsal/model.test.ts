@@ -43,6 +43,20 @@ describe("a service", () => {
     );
   });
 
+  it("has an instance, with workers of its own, for each time that a host is named", () => {
+    const errorsOf = (hosts: string, ...faults: string[]) => {
+      const text = mesh(
+        `web: { hosts: ${hosts}, time: 100ms, workers: 2 }`,
+        "to: web, via: [a], rate: 45, timeout: 2s",
+      );
+      return Number(play(text, { do: faults, for: "30s", before: "0s" }).all.errors);
+    };
+    expect([errorsOf("[a, a, a, a]"), errorsOf("[east, east]")]).toEqual([0, 0]);
+    expect(errorsOf("[a]", "scale web 7")).toBeLessThan(0.02);
+    expect(errorsOf("[a, a, a, a]", "scale web 1")).toBeGreaterThan(0.4);
+    expect(errorsOf("[a, a]", "kill web@a")).toBe(1);
+  });
+
   it("answers no more than its workers can", () => {
     const { all, causes } = play(mesh("web: { hosts: [a], time: 100ms, workers: 2 }"), {
       for: "30s",
