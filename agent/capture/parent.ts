@@ -14,6 +14,7 @@ import {
 import { EngineClient } from "../../transport/capture/engine-client.ts";
 import { EngineWatcher } from "../../transport/capture/engine-watcher.ts";
 import { systemCall } from "../../transport/capture/libc.ts";
+import { passOnLowPorts } from "../../transport/capture/low-ports.ts";
 import { Privileged } from "../../transport/capture/privileged.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { engineSocketOf } from "./engine-socket.ts";
@@ -67,6 +68,8 @@ function startAgent(config: AgentConfig, user: User, channel: number): ChildProc
   const flags = Object.entries(paths)
     .filter(([flag]) => config.source.flags[flag] === undefined)
     .map(([flag, path]) => `--${flag}=${path}`);
+  // Gateways need them. The chart grants what this takes only if it is asked to.
+  if (config.kubernetes === "node") passOnLowPorts();
   // The agent inherits this, so that no setuid program can give it privileges back.
   systemCall("prctl")(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
   return spawn(execPath, [...execArgv, ...argv.slice(1), ...flags], {

@@ -73,7 +73,7 @@ spec:
           image: "localhost/grapevine:0.1.0"
           imagePullPolicy: IfNotPresent
           args: [agent, --kubernetes, node]
-          # Only a small parent process has these. The agent is its child, and runs as 10001 without any.
+          # Only a small parent process has these. The agent is its child, and runs as 10001 with NET_BIND_SERVICE at most.
           securityContext:
             runAsUser: 0
             allowPrivilegeEscalation: true
@@ -81,7 +81,7 @@ spec:
             appArmorProfile: { type: Unconfined }
             capabilities:
               drop: [ALL]
-              add: [NET_ADMIN, SYS_ADMIN, SYS_PTRACE, SETUID, SETGID, CHOWN, DAC_OVERRIDE, NET_BIND_SERVICE]
+              add: [NET_ADMIN, SYS_ADMIN, SYS_PTRACE, SETUID, SETGID, CHOWN, DAC_OVERRIDE]
           env:
             - { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
             - { name: NODE_IP, valueFrom: { fieldRef: { fieldPath: status.hostIP } } }

@@ -43,6 +43,8 @@ bridge:
   resources: { requests: { cpu: 50m, memory: 192Mi } }
 
 gateways:
+  # Lets the agents of all nodes listen below port 1024.
+  lowPorts: false
   # Lets the bridges read the Secrets of all namespaces, for the certificates of Gateways.
   secrets: false
   # Gateways that name no address get one of these each; the gateway nodes must have them.

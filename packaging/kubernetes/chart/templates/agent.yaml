@@ -53,7 +53,7 @@ spec:
         - name: agent
           {{- include "grapevine.image" . | nindent 10 }}
           args: [agent, --kubernetes, node]
-          # Only a small parent process has these. The agent is its child, and runs as 10001 without any.
+          # Only a small parent process has these. The agent is its child, and runs as 10001 with NET_BIND_SERVICE at most.
           securityContext:
             runAsUser: 0
             allowPrivilegeEscalation: true
@@ -61,7 +61,7 @@ spec:
             appArmorProfile: { type: Unconfined }
             capabilities:
               drop: [ALL]
-              add: [NET_ADMIN, SYS_ADMIN, SYS_PTRACE, SETUID, SETGID, CHOWN, DAC_OVERRIDE, NET_BIND_SERVICE]
+              add: [NET_ADMIN, SYS_ADMIN, SYS_PTRACE, SETUID, SETGID, CHOWN, DAC_OVERRIDE{{ if .Values.gateways.lowPorts }}, SETPCAP, NET_BIND_SERVICE{{ end }}]
           env:
             {{- include "grapevine.env" . | nindent 12 }}
             - { name: GRAPEVINE_CAPTURE_USER, value: "10001" }
