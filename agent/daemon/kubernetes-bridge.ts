@@ -91,7 +91,7 @@ function concernsOf(bridge: Bridge, name: string): () => Concern[] {
       subject: `${name}: ${what}`,
       title: `${name} cannot ${what}`,
       reason: why,
-      remedy: "Check the API server, and the bridge's permissions.",
+      remedy: "Unless the reason names a remedy, check the API server and the bridge's permissions",
       isCritical: false,
       sinceMs: since.get(what) ?? 0,
     }));

@@ -87,9 +87,13 @@ async function attemptEnrolment(
     .catch((error: Error) => error.message);
   if (typeof published === "string") return isValid ? undefined : published;
   const { trustDomain, roots, seeds } = published;
-  const isSameMesh = stored?.roots.current.some((root) => roots.includes(root)) === true;
+  const isSameRoot = stored?.roots.current.some((root) => roots.includes(root)) === true;
+  // The mesh would hand a known key its certificate with the former name.
+  const isSameMesh = isSameRoot && stored?.own?.name === name;
   if (stored !== undefined && !isSameMesh) {
-    logger.warn(`the cluster has a new authority; moved the state to ${setAside(config.dataDir)}`);
+    logger.warn(
+      `the cluster has a new root or name; moved the state to ${setAside(config.dataDir)}`,
+    );
   }
   const signer = new KeySigner(files.ensureSeed());
   const credentials = isSameMesh ? (stored as Credentials) : newCredentials(signer, published);

@@ -83,11 +83,12 @@ describe.skipIf(HAS_NO_LAB || HAS_NO_GO)("Gateway API's conformance suite", () =
     await lab.run("n1", ["ip", "route", "replace", "local", network, "dev", "lo"]);
     await lab.run("lab", ["ip", "route", "replace", network, "via", ADDRESSES.n1]);
     const addresses = Array.from({ length: 32 }, (_, at) => `${GATEWAY_NETWORK}.${at + 1}`);
-    await east.kubectl("label", "--overwrite", "node", "n1", `${GATEWAY_LABEL}=true`);
-    await upgrade(`gateways.secrets=true,gateways.addresses={${addresses}}`);
+    // Only n1 has the addresses, but the agents of all backends must read client certificates.
+    await east.kubectl("label", "--overwrite", "node", "--all", `${GATEWAY_LABEL}=true`);
+    await upgrade(`gateways.lowPorts=true,gateways.secrets=true,gateways.addresses={${addresses}}`);
     onTestFinished(async () => {
-      await east.kubectl("label", "node", "n1", `${GATEWAY_LABEL}-`);
-      await upgrade("gateways.secrets=false,gateways.addresses=null");
+      await east.kubectl("label", "node", "--all", `${GATEWAY_LABEL}-`);
+      await upgrade("gateways.lowPorts=false,gateways.secrets=false,gateways.addresses=null");
     }, 400_000);
     const spec = { controllerName: "grapevine.dev/gateway" };
     await east.apply([

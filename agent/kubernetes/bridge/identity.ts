@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import { issueDelegated } from "../../../core/trust/certificate.ts";
 import { findExcess, type IssuerCertificate, readIssuer } from "../../../core/trust/issuer.ts";
+import { formatUtc } from "../../../core/trust/utc.ts";
 import type { WallMillis } from "../../../core/types.ts";
 import { liveOriginOf } from "../../../membership/trust/attestor.ts";
 import { Credentials } from "../../../membership/trust/credentials.ts";
@@ -27,6 +28,7 @@ const BRIDGES_SECRET = "grapevine-bridges";
 const RETRY_MS = 1_000;
 /** Before the agent's own renewal at half of the life, which a bridge therefore never needs. */
 const RENEWED_AT_SHARE = 1 / 3;
+const WARNED_AT_SHARE = 2 / 3;
 
 export interface IdentityOptions {
   readonly api: KubernetesApi;
@@ -84,6 +86,13 @@ export class BridgeIdentity {
       renewOwn();
     }
     await this.#store("trust");
+    const latest = limitsOf(credentials);
+    if (typeof latest === "string") throw new Error(latest);
+    if (!isDue(latest, WARNED_AT_SHARE)) return;
+    const remedy = `sign ${settings.name}.req in the ConfigMap ${TRUST_MAP} again`;
+    throw new Error(
+      `its certificate as an issuer ends at ${formatUtc(latest.notAfter)}; ${remedy}`,
+    );
   }
 
   /** HOST:PORT of all bridges of the cluster. */
@@ -179,9 +188,9 @@ function issuersIn(file: CertificateFile | undefined): Uint8Array[] {
   return (file?.certificates ?? []).filter((bytes) => readIssuer(bytes) !== undefined);
 }
 
-function isDue({
-  notBefore,
-  notAfter,
-}: Pick<IssuerCertificate, "notBefore" | "notAfter">): boolean {
-  return Date.now() >= notBefore + (notAfter - notBefore) * RENEWED_AT_SHARE;
+function isDue(
+  { notBefore, notAfter }: Pick<IssuerCertificate, "notBefore" | "notAfter">,
+  share = RENEWED_AT_SHARE,
+): boolean {
+  return Date.now() >= notBefore + (notAfter - notBefore) * share;
 }

@@ -23,6 +23,8 @@ const DATA_FIELDS = new Map([
   ["clientCertificateRef", "Secret"],
   ["caCertificateRefs", "ConfigMap"],
 ]);
+/** Nodes map ports themselves. A number would also lead one port to a pod's instance for another. */
+const MAPPED = "mapped";
 const NO_SECRETS = "the bridge reads no Secrets; set the chart's value gateways.secrets to true";
 
 export interface Selected {
@@ -139,9 +141,13 @@ class Selection {
     const { type, ports: all = [] } = (source as Service).spec;
     const tcp = all.filter(({ protocol = "TCP" }) => protocol === "TCP");
     if (type === "ExternalName" || tcp.length === 0) return { source };
-    const ports = tcp.map(({ name = null, port, targetPort = null, appProtocol = null }) => {
-      const fields = Object.entries({ name, port, targetPort, appProtocol });
-      return Object.fromEntries(fields.filter(([, value]) => value !== null));
+    const ports = tcp.map(({ name, port, appProtocol }) => {
+      return {
+        port,
+        targetPort: MAPPED,
+        ...(name && { name }),
+        ...(appProtocol && { appProtocol }),
+      };
     });
     return this.#take(source, { spec: { ports } });
   }

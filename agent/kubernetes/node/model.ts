@@ -17,6 +17,7 @@ import {
   ServiceIndex,
 } from "./instances.ts";
 import { mayBeOfPod, type Placement, place, type SurveyedNamespace } from "./placement.ts";
+import type { RouteProtocols } from "./route-protocols.ts";
 import { type Adopted, adopt, clusterTargets, headlessTargets, whyLeftAlone } from "./targets.ts";
 import { shutOut, type Trouble, uncaptured, unoffered } from "./troubles.ts";
 
@@ -27,6 +28,7 @@ export interface Inputs {
   readonly namespaces: readonly SurveyedNamespace[];
   readonly view: Pick<MeshView, "services" | "leavers">;
   readonly routed: ReadonlySet<string>;
+  readonly protocols?: RouteProtocols;
   readonly isGuarded: (service: string) => boolean;
   readonly mayOffer: (service: string) => boolean;
 }
@@ -61,12 +63,12 @@ export class NodeModel {
   }
 
   plan(inputs: Inputs): Plan {
-    const { objects, namespaces, isGuarded } = inputs;
+    const { objects, namespaces, isGuarded, protocols } = inputs;
     const services = inNamespaces(objects.services, objects.namespaces);
     const enrolled = inNamespaces(objects.pods, objects.namespaces);
     this.#placement = place(namespaces, objects.pods, this.#placement);
     const found = new Set(this.#placement.values());
-    const index = new ServiceIndex(services);
+    const index = new ServiceIndex(protocols ? services.map(protocols.asOffered) : services);
     const members = enrolled.filter(hasNetwork).map((pod): Member => {
       const own = index.of(pod);
       const guarded = own.filter((service) => isGuarded(keyOf(service)));
@@ -76,7 +78,7 @@ export class NodeModel {
     });
     const selecting = [...new Set(members.flatMap((member) => member.services))];
     const { instances, network } = this.#offer(members, inputs);
-    this.#updateTargets(services, inputs);
+    this.#updateTargets(protocols ? services.map(protocols.asDialled) : services, inputs);
     return {
       rights: rightsOf(
         members.map(({ pod }) => pod),

@@ -14,6 +14,7 @@ import type { Place } from "./instances.ts";
 import { NodeModel, type Plan } from "./model.ts";
 import type { NodeFiles } from "./node-files.ts";
 import type { SurveyedNamespace } from "./placement.ts";
+import { RouteProtocols } from "./route-protocols.ts";
 import { type Adopted, routedServices } from "./targets.ts";
 import { platformTrouble, startedEarly, type Trouble, TroubleLog, unoffered } from "./troubles.ts";
 
@@ -152,6 +153,7 @@ export class NodeAgent {
       namespaces: this.#namespaces,
       view: view(),
       routed: routedServices(policies),
+      protocols: new RouteProtocols(policies),
       isGuarded: (service) => isGuarded(access, service),
       mayOffer: (service) => rights.mayOffer(service),
     });
