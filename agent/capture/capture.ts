@@ -64,6 +64,11 @@ export class Capture {
     return problem === "" ? states : states.map((each) => ({ ...each, state: "failed", problem }));
   }
 
+  /** Keeps serving, but with "Connection: close", so that few connections are left when it stops. */
+  retire(): void {
+    for (const each of this.#all) each.retire();
+  }
+
   /** For an agent that leaves. The rules stay, so calls go to its successor, or wait for one. */
   stopListening(): Promise<void> {
     return this.#end((each) => {

@@ -45,7 +45,7 @@ export class CapturedNamespace {
   state: NamespaceState;
   readonly #path: string;
   readonly #seams: NamespaceSeams;
-  #ports: OpenPort[] = [];
+  readonly #ports: OpenPort[] = [];
   #dns: Closable | undefined;
   /** What the open sockets were opened for, and what the rules were loaded for. */
   #opened = "";
@@ -95,7 +95,7 @@ export class CapturedNamespace {
   /** Captures no further calls. The rules stay for open connections, whose addresses they translate. */
   async release(): Promise<void> {
     if (this.#ports.length > 0) await problemOf(this.#load(NO_RULES, 0, false));
-    await this.stopListening();
+    await this.#closeSockets();
   }
 
   async removeRules(): Promise<void> {
@@ -107,14 +107,12 @@ export class CapturedNamespace {
     for (const { listener } of this.#ports) listener.retire();
   }
 
-  /** Open connections continue until they are idle, or the time for draining is over. */
+  /** Open connections continue until they are idle, or the time for draining is over. DNS is still answered. */
   async stopListening(): Promise<void> {
-    const [ports, dns] = [this.#ports, this.#dns];
-    this.#ports = [];
-    this.#dns = undefined;
+    const ports = this.#ports.splice(0);
     this.#opened = "";
     for (const port of ports) this.#draining.set(port.listener, this.#drain(port));
-    await Promise.all([dns?.close(), ...ports.map(({ listener }) => listener.stopListening())]);
+    await Promise.all(ports.map(({ listener }) => listener.stopListening()));
   }
 
   async drained(): Promise<void> {
@@ -122,8 +120,14 @@ export class CapturedNamespace {
   }
 
   async close(): Promise<void> {
-    await this.stopListening();
+    await this.#closeSockets();
     await Promise.all([...this.#draining.keys()].map((listener) => listener.close()));
+  }
+
+  async #closeSockets(): Promise<void> {
+    const dns = this.#dns;
+    this.#dns = undefined;
+    await Promise.all([dns?.close(), this.stopListening()]);
   }
 
   async #drain({ listener, descriptor }: OpenPort): Promise<void> {
@@ -137,7 +141,7 @@ export class CapturedNamespace {
 
   async #open(caller: CapturedCaller | undefined, resolvers: readonly string[]): Promise<void> {
     const key = JSON.stringify([caller?.workload, caller?.pod, caller === undefined, resolvers]);
-    if (key !== this.#opened) await this.stopListening();
+    if (key !== this.#opened) await this.#closeSockets();
     if (caller === undefined) throw new Error("it is not known yet who calls from it");
     const { workload } = caller;
     if (workload !== undefined) this.#seams.refuseForeign(workload);
@@ -148,7 +152,7 @@ export class CapturedNamespace {
         this.#dns = await this.#seams.openDns(this.#path, resolvers, workload);
       this.#opened = key;
     } catch (error) {
-      await this.stopListening();
+      await this.#closeSockets();
       throw error;
     }
   }

@@ -12,16 +12,13 @@ export interface PlannedContainer {
   readonly problem: string;
 }
 
-const IN_HOST_NETWORK =
-  "it uses the host's network, where its calls cannot be told from others; give it a network of its own";
-
 export function planContainers(containers: readonly Container[]): PlannedContainer[] {
   const read = containers.map((container) => ({ container, ...readLabels(container) }));
   const byNamespace = Map.groupBy(read, ({ container }) => container.namespace);
   return read.map((each) => {
     const { namespace } = each.container;
     if (namespace === undefined)
-      return { ...each, workload: undefined, instances: [], problem: IN_HOST_NETWORK };
+      return { ...each, workload: undefined, instances: [], problem: each.container.problem };
     const rival = byNamespace
       .get(namespace)
       ?.find(({ workload }) => workload && workload !== each.workload);

@@ -33,8 +33,8 @@ export function openCapturePlatform(config: AgentConfig): Platform<Agent> {
       isStarted = true;
     },
     notReady: () => (isStarted ? [] : ["calls are not captured yet"]),
-    // The agent waits for the requests that are under way when it leaves.
-    beforeLeave: async () => await capture?.stopListening(),
+    beforeLeave: async () => {},
+    listeners: () => capture,
     stop: async () => await capture?.close(),
   };
 }
@@ -60,12 +60,13 @@ function followHost(capture: Capture): Promise<void> {
 }
 
 async function followEngine(capture: Capture, parts: AgentParts, socket: string): Promise<void> {
-  const { config, node, registrations } = parts;
+  const { config, node } = parts;
   const parent = requireParent();
   const log = parts.log.component("capture");
   let planned: readonly PlannedContainer[] = [];
   let refused = new Map<Registration, string>();
   let problem = "";
+  let { certificate } = parts.trust.identity;
   let documents = node.policies.documents();
   const update = async () => {
     documents = node.policies.documents();
@@ -86,7 +87,9 @@ async function followEngine(capture: Capture, parts: AgentParts, socket: string)
         log.warn(`container ${container.name}: ${own}`);
     }
     const captured = update();
-    refused = await registrations.offer(
+    certificate = parts.trust.identity.certificate;
+    refused = await offer(
+      parts,
       planned.flatMap((each) => (each.container.isReady ? each.instances : [])),
     );
     await captured;
@@ -101,7 +104,25 @@ async function followEngine(capture: Capture, parts: AgentParts, socket: string)
   if (parent.engine === undefined) await once(parent, "engine");
   parent.on("engine", onEngine);
   parts.changes.add(() => {
-    if (node.policies.documents() !== documents) void update();
+    if (parts.trust.identity.certificate !== certificate) void onEngine();
+    else if (node.policies.documents() !== documents) void update();
   });
   await onEngine();
+}
+
+/** Returns why instances are not offered. */
+async function offer(
+  { trust, registrations }: AgentParts,
+  instances: readonly Registration[],
+): Promise<Map<Registration, string>> {
+  const uncertified = new Map<Registration, string>();
+  for (const each of instances) {
+    try {
+      trust.refuseUncertified(each.namespace, each.name);
+    } catch (error) {
+      uncertified.set(each, (error as Error).message);
+    }
+  }
+  const refused = await registrations.offer(instances.filter((each) => !uncertified.has(each)));
+  return new Map([...uncertified, ...refused]);
 }

@@ -17,7 +17,7 @@ const PATH = `${PATH_PREFIX}${VARIANTS[0]}`;
 const SERVICE = new URL("../http/service.ts", import.meta.url);
 
 const SUBJECTS = [
-  { name: "captured", prefix: "podman exec client", target: `http://bench.mesh${PATH}` },
+  { name: "captured", prefix: "podman exec client", target: `http://bench.mesh:80${PATH}` },
   { name: "proxy", prefix: "", target: `-H 'Host: bench.mesh' http://127.0.0.1:15001${PATH}` },
 ];
 const SHAPES = [

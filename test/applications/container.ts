@@ -50,16 +50,18 @@ function toolchains(libraries: string) {
     spawnSync(program, args, { encoding: "utf8" }).stdout?.trim() ?? "";
   const python = ask("python3", "-c", "import sys; print(sys.base_prefix)");
   const [go, modules] = ask("go", "env", "GOROOT", "GOMODCACHE").split("\n");
+  const dotnet = ask("sh", "-c", 'found=$(command -v dotnet) && dirname "$(realpath "$found")"');
   const java = readdirSync("/etc").flatMap((name) =>
     name.startsWith("java") ? join("/etc", name) : [],
   );
-  const mounts = [libraries, python, go, modules, ...java].flatMap((path) =>
+  const mounts = [libraries, python, go, modules, dotnet, ...java].flatMap((path) =>
     path && existsSync(path) ? path : [],
   );
   const env = {
-    PATH: [`${python}/bin`, `${go}/bin`, dirname(process.execPath), "/usr/bin"].join(":"),
+    PATH: [`${python}/bin`, `${go}/bin`, dotnet, dirname(process.execPath), "/usr/bin"].join(":"),
     PYTHONPATH: libraries,
     CLASSPATH: `${libraries}/*`,
+    DOTNET_SYSTEM_GLOBALIZATION_INVARIANT: "1",
     GOMODCACHE: modules,
     GOFLAGS: "-buildvcs=false",
   };

@@ -143,6 +143,20 @@ spec:
     await host.run("podman rm -f plain asker");
   });
 
+  once("reaches an XBackend by its name in the mesh", async () => {
+    await host.run("ip address add 10.200.0.9/32 dev lo");
+    await host.start(echoCommand(host, "outside"), /^\d+\n/);
+    await apply(
+      "outside.yaml",
+      `apiVersion: gateway.networking.x-k8s.io/v1alpha1
+kind: XBackend
+metadata: { name: payments, namespace: shop }
+spec: { type: ExternalHostname, externalHostname: { hostname: outside.example }, port: { number: 8080 } }
+`,
+    );
+    await calls("cart", "payments.shop.mesh", /^outside to /);
+  });
+
   once("refuses plaintext to a service with an AccessPolicy", async () => {
     const direct = `${await addressOf("web")}:8080`;
     expect(await inside("cart", `${CURL} ${direct}`)).toBe("web to nobody");
@@ -241,6 +255,35 @@ spec: { targetRefs: [{ name: web }], allow: [{ from: [shop/cart] }] }
     expect(await host.run("grapevine capture clear")).toBe("cleared 0 network namespaces");
   });
 });
+
+it.skipIf(lacksContainers())(
+  "holds a container back until the certificate permits it",
+  async () => {
+    await using host = await ContainerHost.start();
+    await host.startEngine();
+    const ca = "GRAPEVINE_CA_PASSPHRASE= grapevine ca";
+    await host.run(`${ca} init /run/ca --trust-domain example.org
+    ${ca} issue --ca /run/ca --name one --services shop/other -o /run/one.id && chown 4242 /run/one.id`);
+    await runContainer(host, "web", WEB, "", echoCommand(host, "web"));
+    await runContainer(host, "guest", { ...WEB, workload: "shop/other" });
+    await host.startAgent(
+      "--identity /run/one.id --capture podman --capture-user 4242 --data-threads 0",
+    );
+    const listed = await host.run("grapevine capture list");
+    expect(listed).toMatch(
+      /^web +shop\/web +waiting +the certificate of one permits calls as shop\/other, not/m,
+    );
+    expect(listed).toMatch(/^guest +shop\/other +captured +.*certificate/m);
+    await host.run("podman rm -f guest");
+    await host.run(
+      `grapevine identity request --name one -o /run/one.req
+      ${ca} sign /run/one.req --ca /run/ca --services 'shop/*' -o /run/one.crt
+      grapevine identity install /run/one.crt`,
+    );
+    await host.until(`podman exec web ${CURL} web.shop.mesh`, /^web to shop\/sa\/web$/);
+  },
+  240_000,
+);
 
 describe.skipIf(lacksContainers())("capturing a host", () => {
   let host: ContainerHost;

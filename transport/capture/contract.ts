@@ -42,8 +42,10 @@ export interface Container {
   readonly labels: Readonly<Record<string, string>>;
   /** The names of those that it has from its image. */
   readonly imageLabels: readonly string[];
-  /** Stands for a path in requests. Containers of a pod share it. Undefined in the host's network. */
+  /** Stands for a path in requests. Containers of a pod share it. */
   readonly namespace: string | undefined;
+  /** Why it has no `namespace`, or "". */
+  readonly problem: string;
   /** IPv4 first. */
   readonly addresses: readonly string[];
   readonly resolvers: readonly string[];

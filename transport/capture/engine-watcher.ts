@@ -14,11 +14,15 @@ const LABEL_PREFIX = "grapevine.dev/";
 const RETRY_MS = 500;
 /** An engine may lose events, or be configured to keep none. */
 const RESYNC_MS = 30_000;
+const IN_HOST_NETWORK =
+  "it uses the host's network, where its calls cannot be told from others; give it a network of its own";
+const UNSEEN =
+  "the agent cannot see its process; run the agent on the engine's host, with its process ids and CAP_SYS_PTRACE";
 
 interface Known {
   readonly container: Container;
   readonly pid: number;
-  readonly inode: number;
+  readonly inode: number | undefined;
 }
 
 export interface EngineWatcherOptions {
@@ -94,10 +98,17 @@ export class EngineWatcher {
     const listed = await this.#options.client.list();
     const ids = listed.filter(({ Labels }) => ownLabels(Labels).length > 0).map(({ Id }) => Id);
     for (const id of this.#known.keys()) if (!ids.includes(id)) this.#known.delete(id);
+    let failure: unknown;
     for (const id of ids) {
-      if (changed.has(id) || !this.#known.has(id)) this.#known.set(id, await this.#inspect(id));
+      try {
+        if (changed.has(id) || !this.#known.has(id)) this.#known.set(id, await this.#inspect(id));
+      } catch (error) {
+        // A container that the engine cannot describe must not keep the others out.
+        failure = error;
+      }
     }
     this.#dropEnded();
+    if (failure !== undefined) throw failure;
   }
 
   async #inspect(id: string): Promise<Known | undefined> {
@@ -112,18 +123,19 @@ export class EngineWatcher {
       ownLabels(await client.imageLabels(Image))
         .filter(([name, value]) => labels[name] === value)
         .map(([name]) => name);
-    const descriptor = unlessGone(() => openNamespace(`/proc/${State.Pid}/ns/net`));
-    if (descriptor === undefined) return undefined;
-    const { ino: inode } = fstatSync(descriptor);
-    const addresses = addressesOf(inspected, descriptor);
     // The engine's own file, not one that the container could replace with a link.
     const resolvConf = ResolvConfPath && unlessGone(() => readFileSync(ResolvConfPath, "utf8"));
+    const descriptor = unlessGone(() => openNamespace(`/proc/${State.Pid}/ns/net`));
+    const inode = descriptor === undefined ? undefined : fstatSync(descriptor).ino;
+    const addresses = descriptor === undefined ? [] : addressesOf(inspected, descriptor);
+    const namespace = descriptor === undefined ? undefined : this.#pathOf(descriptor);
     const container: Container = {
       id,
       name: Name.replace(/^\//, ""),
       labels,
       imageLabels,
-      namespace: this.#pathOf(inode, descriptor),
+      namespace,
+      problem: descriptor === undefined ? UNSEEN : namespace === undefined ? IN_HOST_NETWORK : "",
       addresses,
       resolvers: readResolvers(resolvConf ?? ""),
       isReady:
@@ -133,7 +145,8 @@ export class EngineWatcher {
   }
 
   /** Takes over the descriptor. */
-  #pathOf(inode: number, descriptor: number): string | undefined {
+  #pathOf(descriptor: number): string | undefined {
+    const { ino: inode } = fstatSync(descriptor);
     if (this.#paths.has(inode) || inode === statSync(HOST_NAMESPACE).ino) closeSync(descriptor);
     else {
       // The system reuses the numbers of namespaces.
@@ -156,7 +169,11 @@ export class EngineWatcher {
     for (const [inode, path] of this.#paths) {
       if (used.has(inode)) continue;
       this.#paths.delete(inode);
-      this.#options.privileged.abandon(path);
+      try {
+        this.#options.privileged.abandon(path);
+      } catch {
+        // The namespace usually ends with its container, and its rules with it.
+      }
     }
   }
 

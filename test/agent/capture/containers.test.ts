@@ -14,6 +14,7 @@ function container(labels: Record<string, string>, rest: Partial<Container> = {}
     ),
     imageLabels: [],
     namespace: "net:[1]#1",
+    problem: "",
     addresses: ["10.88.0.2"],
     resolvers: ["10.88.0.1"],
     isReady: true,
