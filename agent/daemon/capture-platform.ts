@@ -1,6 +1,7 @@
 /** `grapevine agent --capture`: this host, or the containers of its engine. */
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
 import { HOST_NAMESPACE } from "../../transport/capture/contract.ts";
 import { RESOLV_CONF, readResolvers, SystemServers } from "../../transport/dns/resolv-conf.ts";
 import type { Capture } from "../capture/capture.ts";
@@ -14,13 +15,16 @@ import { engineSocketOf } from "../capture/engine-socket.ts";
 import { isGuarded } from "../capture/guarded.ts";
 import type { AgentConfig } from "../config/config.ts";
 import type { Registration } from "../registrations/registration.ts";
+import type { RegisteredInstance } from "../registrations/row.ts";
 import type { Agent } from "./agent.ts";
 import { openCapture, requireParent } from "./open-capture.ts";
 import type { AgentParts } from "./parts.ts";
 import type { Platform } from "./platform.ts";
 
-/** A host that joins another network gets other DNS servers. */
-const RESOLVERS_MS = 2_000;
+/** For what changes without notice: the host's DNS servers, and the rights in the agent's certificate. */
+const POLL_MS = 2_000;
+const FIRST_CHECKS_POLL_MS = 20;
+const FIRST_CHECKS_MS_MAX = 5_000;
 
 export function openCapturePlatform(config: AgentConfig): Platform<Agent> {
   const socket = engineSocketOf(config);
@@ -55,7 +59,7 @@ function followHost(capture: Capture): Promise<void> {
     };
     return capture.set({ namespaces: [host], targets: [] });
   };
-  setInterval(update, RESOLVERS_MS).unref();
+  setInterval(update, POLL_MS).unref();
   return update();
 }
 
@@ -66,6 +70,7 @@ async function followEngine(capture: Capture, parts: AgentParts, socket: string)
   let planned: readonly PlannedContainer[] = [];
   let refused = new Map<Registration, string>();
   let problem = "";
+  let isCapturing = false;
   let { certificate } = parts.trust.identity;
   let documents = node.policies.documents();
   const update = async () => {
@@ -86,7 +91,7 @@ async function followEngine(capture: Capture, parts: AgentParts, socket: string)
       if (own !== "" && !former.has(container.id + own))
         log.warn(`container ${container.name}: ${own}`);
     }
-    const captured = update();
+    const captured = isCapturing ? update() : undefined;
     certificate = parts.trust.identity.certificate;
     refused = await offer(
       parts,
@@ -103,11 +108,27 @@ async function followEngine(capture: Capture, parts: AgentParts, socket: string)
   };
   if (parent.engine === undefined) await once(parent, "engine");
   parent.on("engine", onEngine);
-  parts.changes.add(() => {
-    if (parts.trust.identity.certificate !== certificate) void onEngine();
-    else if (node.policies.documents() !== documents) void update();
-  });
   await onEngine();
+  // Calls that have waited for this agent would otherwise find no healthy instance on its own host.
+  await whenChecked(parts);
+  isCapturing = true;
+  parts.changes.add(() => {
+    if (node.policies.documents() !== documents) void update();
+  });
+  setInterval(() => {
+    if (parts.trust.identity.certificate !== certificate) void onEngine();
+  }, POLL_MS).unref();
+  await update();
+}
+
+async function whenChecked({ registrations }: AgentParts): Promise<void> {
+  const deadline = performance.now() + FIRST_CHECKS_MS_MAX;
+  const isUnchecked = ({ origin, checkStatus }: RegisteredInstance) =>
+    origin === "platform" && checkStatus?.checked === undefined;
+  do await delay(FIRST_CHECKS_POLL_MS);
+  while (registrations.list().some(isUnchecked) && performance.now() < deadline);
+  // The results are published after the turn in which they arrive.
+  await delay(FIRST_CHECKS_POLL_MS);
 }
 
 /** Returns why instances are not offered. */

@@ -62,6 +62,7 @@ function toolchains(libraries: string) {
     PYTHONPATH: libraries,
     CLASSPATH: `${libraries}/*`,
     DOTNET_SYSTEM_GLOBALIZATION_INVARIANT: "1",
+    DOTNET_CLI_TELEMETRY_OPTOUT: "1",
     GOMODCACHE: modules,
     GOFLAGS: "-buildvcs=false",
   };

@@ -21,6 +21,7 @@ const PACKAGES = {
   "redis-cli": "redis-tools",
   mmdebstrap: "mmdebstrap",
   "systemd-nspawn": "systemd-container",
+  "systemd-socket-activate": "systemd",
   nft: "nftables",
   openssl: "openssl",
   busybox: "busybox-static",

@@ -109,7 +109,7 @@ describe.skipIf(lacksContainers())("capturing targets", () => {
     expect(await set({ namespaces: [{ ...POD, caller: undefined }] })).toMatchObject([
       { state: "waiting" },
     ]);
-    const call = from("pod", "curl -sS -m 100 --retry 9 --retry-delay 1 10.96.0.1");
+    const call = from("pod", "curl -sS -m 100 10.96.0.1");
     await host.until("ip netns exec pod ss -tn", /SYN-SENT/);
     expect(await set({})).toMatchObject([{ state: "captured", workload: "shop/cart" }]);
     expect(await call).toBe("web to shop/sa/cart");

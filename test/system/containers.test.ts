@@ -7,6 +7,7 @@ import {
   type StartedAgent,
 } from "../containers/host.ts";
 import { echoCommand, runContainer, startDns } from "../containers/servers.ts";
+import { isMissing } from "../programs/programs.ts";
 
 const CURL = "curl -sS -m 5";
 const WEB = { service: "shop/web", ports: "8080:80,7000/tcp" };
@@ -119,9 +120,7 @@ spec:
     const [address] = (await inside("cart", "getent hosts web.shop.mesh")).split(" ");
     await host.run(`kill -${signal} ${signal === "KILL" ? agent.agentPid : agent.pid}`);
     expect(await agent.exited).toBe(signal === "KILL" ? 137 : 0);
-    const call = host.attempt(
-      `podman exec cart curl -sS -m 100 --retry 9 --retry-delay 1 ${address}`,
-    );
+    const call = host.attempt(`podman exec cart curl -sS -m 100 ${address}`);
     await host.until("podman exec cart ss -tn", /SYN-SENT/);
     agent = await host.startAgent(flags);
     expect((await call).text).toBe("web to shop/sa/cart");
@@ -325,6 +324,20 @@ describe.skipIf(lacksContainers())("capturing a host", () => {
     await host.until("grapevine capture clear", /^cleared 1 network namespace$/);
     expect(await host.run("nft list tables")).not.toContain("grapevine");
   });
+
+  it.skipIf(isMissing("systemd-socket-activate"))(
+    "passes systemd's socket on to the agent",
+    async () => {
+      const activate =
+        "systemd-socket-activate --listen 127.0.0.1:15001 --fdname http-proxy --setenv PATH --setenv TMPDIR";
+      const parent = await host.start(
+        `${activate} grapevine agent --dev --capture host --http-proxy 127.0.0.1:15001`,
+        /Listening on/,
+      );
+      await host.until(`${CURL} -x 127.0.0.1:15001 web.mesh:8080`, /^web to spiffe:/);
+      expect(await host.stop(parent)).toBe(0);
+    },
+  );
 
   it("ends the agent when its parent is killed", async () => {
     const agent = await host.startAgent("--dev --capture host --data-threads 0");
