@@ -95,7 +95,7 @@ describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
     await follow("shift.yaml");
     await until(async () => (await follow("grep -c")) === "5\n");
     const shown = await follow("grapevine services", "lab", (block) => `set +e; ${block}`);
-    expect(shown).toMatch(/^The mesh is/m);
+    expect(shown).toMatch(/^members +\d+ alive/m);
     expect(shown).toMatch(/reviews-v2-\S+ .*k8s-n[12]-[ab]/);
   });
 

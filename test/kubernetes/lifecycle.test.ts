@@ -70,7 +70,20 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
     ]);
     await allReady(east, "life");
     await answers(east, WEB, "reviews", /sa\/web$/);
-    await until(async () => /guarded/.test(await inPodsOf("n2", "nft list ruleset")));
+    await until(async () => {
+      const address = await east.kubectl(
+        "-n",
+        "life",
+        "get",
+        "pods",
+        "-l",
+        "app=reviews",
+        "-o=jsonpath={..podIP}",
+      );
+      return (await lab.run("n2", ["nft", "list", "table", "inet", "grapevine_guard"])).includes(
+        `${address} . 9080`,
+      );
+    });
   });
   afterAll(() => east.kubectl("delete", "namespace", "life", "--wait=false"));
 
@@ -104,6 +117,7 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
       "service/reviews",
       "-o=jsonpath={.spec.clusterIP}",
     );
+    const own = await east.kubectl("-n", "life", "get", "pod/web", "-o=jsonpath={.status.podIP}");
     await east.stopApiServer();
     try {
       const crashed = await agentProcess("n1");
@@ -113,7 +127,9 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
       await lab.run("n1", ["sh", "-c", "cat >/var/lib/grapevine-node/boot.json"], { input });
       await lab.run("lab", ["sh", "-c", `kill -KILL ${crashed}`]);
       await until(async () => !(await agentProcess("n1")).split("\n").includes(crashed));
-      expect(await inPodsOf("n1", `curl -sS -m 120 ${address} 2>&1`)).toMatch(/life\/sa\/web/);
+      expect(
+        await inPodsOf("n1", `ip address | grep -qF " ${own}/" && curl -sS -m 120 ${address} 2>&1`),
+      ).toMatch(/life\/sa\/web/);
     } finally {
       await east.startApiServer();
     }

@@ -154,7 +154,7 @@ describe.skipIf(HAS_NO_LAB)("pods", () => {
     );
     await east.apply(pod("pods/monitor", "n2", { spec: { hostNetwork: true } }));
     const uncaptured = async () =>
-      (await findings(east)).filter(({ rule }) => rule === "uncaptured");
+      (await findings(east)).filter(({ id }) => id.startsWith("uncaptured pods/"));
     await until(async () => (await uncaptured()).length > 0);
     expect(await uncaptured()).toMatchObject([
       {
