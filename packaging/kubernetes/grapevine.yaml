@@ -60,7 +60,7 @@ spec:
       # The cgroups of its processes tell which pod a network namespace belongs to.
       hostPID: true
       # Otherwise only root could read the tokens.
-      securityContext: { fsGroup: 10001 }
+      securityContext: { fsGroup: 47946 }
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false
       priorityClassName: system-node-critical
@@ -73,7 +73,7 @@ spec:
           image: "localhost/grapevine:0.1.0"
           imagePullPolicy: IfNotPresent
           args: [agent, --kubernetes, node]
-          # Only a small parent process has these. The agent is its child, and runs as 10001 with NET_BIND_SERVICE at most.
+          # Only a small parent process has these. The agent is its child, and runs as 47946 with NET_BIND_SERVICE at most.
           securityContext:
             runAsUser: 0
             allowPrivilegeEscalation: true
@@ -94,7 +94,8 @@ spec:
             - { name: GRAPEVINE_HTTP_PROXY, value: "off" }
             - { name: GRAPEVINE_DNS, value: "off" }
             - { name: GRAPEVINE_VIP, value: "off" }
-            - { name: GRAPEVINE_CAPTURE_USER, value: "10001" }
+            # It sees all processes of the node, so it must share its id with none, least of all a bridge.
+            - { name: GRAPEVINE_CAPTURE_USER, value: "47946" }
             - { name: GRAPEVINE_ADMIN, value: "127.0.0.1:15000" }
             - { name: GRAPEVINE_DATA_THREADS, value: "0" }
             - { name: GRAPEVINE_LABEL, value: gateway=true }

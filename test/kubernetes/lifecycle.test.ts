@@ -43,7 +43,7 @@ function inPodsOf(node: Host, script: string): Promise<string> {
 
 /** The unprivileged agent, as the lab's processes see it. */
 async function agentProcess(node: string): Promise<string> {
-  const script = `for pid in $(pgrep -u 10001 -f 'kubernetes node'); do grep -qzx NODE_NAME=${node} /proc/$pid/environ && echo $pid; done; true`;
+  const script = `for pid in $(pgrep -u 47946 -f 'kubernetes node'); do grep -qzx NODE_NAME=${node} /proc/$pid/environ && echo $pid; done; true`;
   return (await lab.run("lab", ["sh", "-c", script])).trim();
 }
 

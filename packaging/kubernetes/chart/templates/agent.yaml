@@ -41,7 +41,7 @@ spec:
       # The cgroups of its processes tell which pod a network namespace belongs to.
       hostPID: true
       # Otherwise only root could read the tokens.
-      securityContext: { fsGroup: 10001 }
+      securityContext: { fsGroup: 47946 }
       dnsPolicy: ClusterFirstWithHostNet
       enableServiceLinks: false
       priorityClassName: system-node-critical
@@ -53,7 +53,7 @@ spec:
         - name: agent
           {{- include "grapevine.image" . | nindent 10 }}
           args: [agent, --kubernetes, node]
-          # Only a small parent process has these. The agent is its child, and runs as 10001 with NET_BIND_SERVICE at most.
+          # Only a small parent process has these. The agent is its child, and runs as 47946 with NET_BIND_SERVICE at most.
           securityContext:
             runAsUser: 0
             allowPrivilegeEscalation: true
@@ -64,7 +64,8 @@ spec:
               add: [NET_ADMIN, SYS_ADMIN, SYS_PTRACE, SETUID, SETGID, CHOWN, DAC_OVERRIDE{{ if .Values.gateways.lowPorts }}, SETPCAP, NET_BIND_SERVICE{{ end }}]
           env:
             {{- include "grapevine.env" . | nindent 12 }}
-            - { name: GRAPEVINE_CAPTURE_USER, value: "10001" }
+            # It sees all processes of the node, so it must share its id with none, least of all a bridge.
+            - { name: GRAPEVINE_CAPTURE_USER, value: "47946" }
             - { name: GRAPEVINE_ADMIN, value: "{{ include "grapevine.adminHost" . }}:15000" }
             - { name: GRAPEVINE_DATA_THREADS, value: {{ quote .Values.agent.dataThreads }} }
             - { name: GRAPEVINE_LABEL, value: gateway=true }
