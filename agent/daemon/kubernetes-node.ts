@@ -71,7 +71,9 @@ class KubernetesNode implements Platform<Agent> {
     const { api, node, files } = setting;
     this.config = setting.config;
     this.#setting = setting;
-    this.#objects = new ClusterObjects(api, node, files, () => this.#running?.node.update());
+    this.#objects = new ClusterObjects(api, node, files, (kind) =>
+      kind === "services" ? this.#running?.node.updateSoon() : this.#running?.node.update(),
+    );
   }
 
   async start(agent: Agent): Promise<void> {
@@ -111,7 +113,7 @@ class KubernetesNode implements Platform<Agent> {
     this.#running = { node, capture, rights };
     // The watches of the other kinds report the same problems.
     rights.followNode(this.#setting.api, this.#setting.node, (why) => log.debug(why));
-    parts.changes.add(node.onMeshChange);
+    parts.changes.add(node.updateSoon);
     parts.observation.concerns.add(() => node.concerns());
     this.#publishReadiness(agent);
   }

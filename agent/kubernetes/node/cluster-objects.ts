@@ -21,7 +21,7 @@ export class ClusterObjects {
   readonly #problems = new Map<Kind, string>();
   readonly #abort = new AbortController();
 
-  constructor(api: KubernetesApi, node: string, files: NodeFiles, onChange: () => void) {
+  constructor(api: KubernetesApi, node: string, files: NodeFiles, onChange: (kind: Kind) => void) {
     const watch = <Item extends Watched>(
       kind: Kind,
       group: string,
@@ -35,7 +35,7 @@ export class ClusterObjects {
         onChange: (items) => {
           this.#known[kind] = items;
           files.write(kind, items);
-          onChange();
+          onChange(kind);
         },
         onProblem: (problem) => {
           if (problem === "") this.#problems.delete(kind);
@@ -45,7 +45,7 @@ export class ClusterObjects {
             const stored = this.#known[kind] ?? files.read(kind);
             if (Array.isArray(stored)) this.#known[kind] = stored;
           }
-          onChange();
+          onChange(kind);
         },
       });
     };

@@ -22,8 +22,10 @@ import { platformTrouble, startedEarly, type Trouble, TroubleLog, unoffered } fr
 const SURVEY_DELAYS_MS = [0, 20, 100, 500];
 /** In case that a notice of the folder is lost. */
 const SURVEY_INTERVAL_MS = 10_000;
-/** In a large mesh, the view changes all the time. */
-const MESH_BATCH_MS = 100;
+const BATCH_MS_MIN = 100;
+const BATCH_MS_MAX = 1_000;
+/** Of the time, while changes keep coming. */
+const PLANNING_SHARE = 0.1;
 const EARLY_SHOWN_MS = 15 * 60_000;
 
 export interface NodeAgentOptions {
@@ -63,6 +65,7 @@ export class NodeAgent {
   #refused: readonly Trouble[] = [];
   #batch: NodeJS.Timeout | undefined;
   #unready = "the objects of the cluster have not arrived";
+  #batchMs = BATCH_MS_MIN;
   #isGuarding = true;
   /** The pods that ran before the agent, after a reboot of their node. */
   #early: { readonly names: readonly string[]; readonly untilMs: number } | undefined;
@@ -86,16 +89,17 @@ export class NodeAgent {
     return this.#troubles.concerns(Date.now());
   }
 
-  /** For changes of the cluster's objects, and of the certificate. */
+  /** For changes that the calls of a pod may be waiting for. */
   update(): void {
     this.#reconciler.request();
   }
 
-  readonly onMeshChange = (): void => {
+  /** For Services and the mesh, which change all the time in a large cluster. */
+  readonly updateSoon = (): void => {
     this.#batch ??= setTimeout(() => {
       this.#batch = undefined;
       this.update();
-    }, MESH_BATCH_MS).unref();
+    }, this.#batchMs).unref();
   };
 
   /** Lets plaintext calls through from now on, because the mesh is being removed. */
@@ -126,8 +130,11 @@ export class NodeAgent {
         this.#surveyedFor = objects.pods;
         this.#namespaces = await capture.survey(folder);
       }
+      const startedAt = performance.now();
       // The pod of a namespace that has just appeared may have arrived meanwhile.
       const plan = this.#plan(this.#options.objects.current ?? objects);
+      const pauseMs = (performance.now() - startedAt) / PLANNING_SHARE;
+      this.#batchMs = Math.min(BATCH_MS_MAX, Math.max(BATCH_MS_MIN, pauseMs));
       rights.require(plan.rights);
       this.#early ??= this.#findEarly(plan);
       await this.#apply(plan);
