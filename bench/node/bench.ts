@@ -2,7 +2,7 @@
  * The agent of a full node in a real cluster: its memory at rest, and the CPU time of one change. Each of 110
  * pods has an account and a Service of its own. Routes make the mesh serve the other Services, so that every pod
  * captures all 5,000. Both figures include the privileged parent. It needs what `npm run kubernetes` needs.
- * --only pods leaves out those other Services.
+ * --nodes N sets the number of Services, and --only pods leaves out the other ones.
  */
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,7 +15,7 @@ import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { Measurements } from "../harness/report.ts";
 
 const PODS = 110;
-const SERVICES = 5_000;
+const DEFAULT_SERVICES = 5_000;
 /** The most that a route can have. */
 const PARENTS = 32;
 /** One period of the agent's routine checks. */
@@ -55,6 +55,7 @@ export async function run(options: BenchOptions): Promise<Outcome> {
 }
 
 async function measure(cluster: Cluster, options: BenchOptions, add: Add): Promise<void> {
+  const services = Math.max(PODS, options.nodes ?? DEFAULT_SERVICES);
   options.progress(`starting ${PODS} pods`);
   await cluster.kubectl("create", "namespace", "full");
   await cluster.kubectl("label", "namespace", "full", "grapevine.dev/mesh=enabled");
@@ -63,20 +64,20 @@ async function measure(cluster: Cluster, options: BenchOptions, add: Add): Promi
   await delay(REST_MS);
   add(`memory with ${PODS} pods`, "MB", await memoryMb(cluster));
   if (options.only === "pods") return;
-  options.progress(`creating ${SERVICES} Services`);
-  await create(cluster, routed(names("other", SERVICES - PODS)));
-  await captured(cluster, PODS, SERVICES);
+  options.progress(`creating ${services} Services`);
+  await create(cluster, routed(names("other", services - PODS)));
+  await captured(cluster, PODS, services);
   await delay(REST_MS);
-  add(`memory with ${PODS} pods and ${SERVICES} Services`, "MB", await memoryMb(cluster));
+  add(`memory with ${PODS} pods and ${services} Services`, "MB", await memoryMb(cluster));
   for (let round = 1; round <= (options.rounds ?? 3); round++) {
     const idle = await cpuSeconds(cluster, async () => {});
     add(`${WINDOW_MS / 1_000} s at rest`, "s of CPU", idle);
-    const service = await cpuSeconds(cluster, () => create(cluster, routed([`new-${round}`])));
-    await captured(cluster, PODS + round - 1, SERVICES + round);
-    add("a new Service with a route", "s of CPU", service - idle);
+    const added = await cpuSeconds(cluster, () => create(cluster, routed([`new-${round}`])));
+    await captured(cluster, PODS + round - 1, services + round);
+    add("a new Service with a route", "s of CPU", added - idle);
     const replica = pod(`full/replica-${round}`, "n1", { app: "app-0", container: IDLE }).slice(1);
     const started = await cpuSeconds(cluster, () => create(cluster, replica));
-    await captured(cluster, PODS + round, SERVICES + round);
+    await captured(cluster, PODS + round, services + round);
     add("a new pod", "s of CPU", started - idle);
   }
 }
