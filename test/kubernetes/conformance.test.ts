@@ -57,8 +57,9 @@ async function runSuite(profiles: string, ...flags: readonly string[]): Promise<
   return named("PASS");
 }
 
-async function upgrade(values: string): Promise<void> {
-  await east.helm("upgrade", "grapevine", CHART, "-n", SYSTEM, "--reuse-values", "--set", values);
+async function upgrade(gateways: object): Promise<void> {
+  const values = ["--set-json", `gateways=${JSON.stringify(gateways)}`];
+  await east.helm("upgrade", "grapevine", CHART, "-n", SYSTEM, "--reuse-values", ...values);
   await rolledOut(east);
 }
 
@@ -85,10 +86,10 @@ describe.skipIf(HAS_NO_LAB || HAS_NO_GO)("Gateway API's conformance suite", () =
     const addresses = Array.from({ length: 32 }, (_, at) => `${GATEWAY_NETWORK}.${at + 1}`);
     // Only n1 has the addresses, but the agents of all backends must read client certificates.
     await east.kubectl("label", "--overwrite", "node", "--all", `${GATEWAY_LABEL}=true`);
-    await upgrade(`gateways.lowPorts=true,gateways.secrets=true,gateways.addresses={${addresses}}`);
+    await upgrade({ lowPorts: true, secrets: true, addresses });
     onTestFinished(async () => {
       await east.kubectl("label", "node", "--all", `${GATEWAY_LABEL}-`);
-      await upgrade("gateways.lowPorts=false,gateways.secrets=false,gateways.addresses=null");
+      await upgrade({ lowPorts: false, secrets: false, addresses: [] });
     }, 400_000);
     const spec = { controllerName: "grapevine.dev/gateway" };
     await east.apply([
