@@ -16,8 +16,14 @@ const WARM_UP_SECONDS = 4;
 const PATH = `${PATH_PREFIX}${VARIANTS[0]}`;
 const SERVICE = new URL("../http/service.ts", import.meta.url);
 
+/** `podman exec` would take time within the measurement, and cause events that the parent handles. */
+const CLIENT_NETWORK = "/run/client-network";
 const SUBJECTS = [
-  { name: "captured", prefix: "podman exec client", target: `http://bench.mesh:80${PATH}` },
+  {
+    name: "captured",
+    prefix: `nsenter --net=${CLIENT_NETWORK}`,
+    target: `http://bench.mesh:80${PATH}`,
+  },
   { name: "proxy", prefix: "", target: `-H 'Host: bench.mesh' http://127.0.0.1:15001${PATH}` },
 ];
 const SHAPES = [
@@ -75,6 +81,9 @@ async function startMesh(host: ContainerHost): Promise<number[]> {
   await host.run(`grapevine register bench --port ${port} --socket /run/back.sock`);
   await runContainer(host, "client", { workload: "client" });
   await host.until(`podman exec client curl -si -m 5 bench.mesh${PATH}`, /^HTTP\/1.1 200/);
+  await host.run(
+    `ln -s /proc/$(podman inspect -f '{{.State.Pid}}' client)/ns/net ${CLIENT_NETWORK}`,
+  );
   return [front.pid, front.agentPid, back.pid];
 }
 
