@@ -109,7 +109,21 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
     expect((await agentPods(east)).filter((name) => before.includes(name))).toEqual([]);
   });
 
+  it("through `helm uninstall`, which leaves no rules behind", async () => {
+    await rolledOut(east);
+    const uninstall = () => east.helm("uninstall", "grapevine", "-n", SYSTEM, "--wait");
+    expect((await duringCalls("uninstall", uninstall)).failures).toEqual([]);
+    expect(await curl(east, WEB, "reviews")).toMatch(/plaintext$/);
+    for (const node of east.nodes) {
+      expect(await inPodsOf(node, "nft list tables")).toBe("");
+      expect(await lab.run(node, ["nft", "list", "tables"])).not.toContain("grapevine");
+    }
+  });
+
+  // It comes last, because kube-proxy may lack the endpoints of healthy pods for a while afterwards.
   it("without the API server, also after a crash of the caller's agent", async () => {
+    await ensureMesh(east);
+    await answers(east, WEB, "reviews", /sa\/web$/);
     const address = await east.kubectl(
       "-n",
       "life",
@@ -146,16 +160,5 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
       await rolledOut(east);
     };
     expect(await duringCalls("outage", outage, Math.floor(OUTAGE_MS / 10_000))).toEqual(NONE);
-  });
-
-  it("through `helm uninstall`, which leaves no rules behind", async () => {
-    await rolledOut(east);
-    const uninstall = () => east.helm("uninstall", "grapevine", "-n", SYSTEM, "--wait");
-    expect((await duringCalls("uninstall", uninstall)).failures).toEqual([]);
-    expect(await curl(east, WEB, "reviews")).toMatch(/plaintext$/);
-    for (const node of east.nodes) {
-      expect(await inPodsOf(node, "nft list tables")).toBe("");
-      expect(await lab.run(node, ["nft", "list", "tables"])).not.toContain("grapevine");
-    }
   });
 });
