@@ -107,6 +107,12 @@ export async function run(options: BenchOptions): Promise<Outcome> {
   const churn = new Churn(fleet, [a, b], await fleet.server((_, response) => response.end("ok")));
   await churn.prepare();
   const over = new AbortController();
+  for (const agent of [a, b]) {
+    void agent.exited.then((code) => {
+      if (over.signal.aborted) return;
+      options.progress(`${agent.name} has exited with ${code}:\n${agent.log().slice(-2_000)}`);
+    });
+  }
   const churning = Object.entries(PAUSES_MS).map(async ([step, pauseMs]) => {
     while (!over.signal.aborted) {
       await churn[step as keyof typeof PAUSES_MS]();
