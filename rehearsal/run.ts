@@ -124,7 +124,7 @@ class Run {
     const { beforeMs, forMs, afterMs, steps } = scenario;
     const { world, hosts } = this.#fleet;
     this.#form();
-    const warnings = policyWarnings(hosts[0]?.agent as SimAgent);
+    const warnings = policyWarnings(hosts[0]?.agent as SimAgent, this.#mesh);
     for (const client of this.#mesh.clients) {
       const entrances = hosts.filter(({ name }) => client.via.includes(name));
       for (const stream of arrivals(client, scenario, seed)) {

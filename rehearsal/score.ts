@@ -61,10 +61,21 @@ function bySecond(outcomes: readonly Outcome[], fromMs: number, forMs: number): 
   return seconds;
 }
 
-function recoveryOf(all: readonly Outcome[], { beforeMs, forMs, afterMs }: Scenario) {
+/** When each fault lasts, from the start of the traffic. A scenario without faults counts whole. */
+function spansOf({ steps, beforeMs, forMs }: Scenario) {
+  const timings = steps.length > 0 ? steps : [{ atMs: 0, forMs }];
+  return timings.map((step) => ({
+    fromMs: beforeMs + step.atMs,
+    toMs: beforeMs + (step.forMs === undefined ? forMs : step.atMs + step.forMs),
+  }));
+}
+
+function recoveryOf(all: readonly Outcome[], scenario: Scenario) {
+  const { beforeMs, forMs, afterMs } = scenario;
+  const overMs = Math.max(...spansOf(scenario).map(({ toMs }) => toMs));
   const calm = all.filter(({ sentMs, tookMs }) => sentMs + tookMs < beforeMs);
   const usual = failuresIn(calm) / Math.max(1, calm.length);
-  const seconds = bySecond(all, beforeMs + forMs, afterMs);
+  const seconds = bySecond(all, overMs, beforeMs + forMs + afterMs - overMs);
   const lastBad = seconds.findLastIndex(
     (second) => failuresIn(second) > Math.ceil(CALM_FACTOR * usual * second.length),
   );
@@ -81,8 +92,9 @@ export function scoresOf(
   lateMs: Readonly<Record<string, number>> = {},
 ): Scores {
   const { beforeMs, forMs, afterMs } = scenario;
+  const spans = spansOf(scenario);
   const isDuring = ({ sentMs, tookMs }: Outcome) =>
-    sentMs + tookMs >= beforeMs && sentMs < beforeMs + forMs;
+    spans.some(({ fromMs, toMs }) => sentMs + tookMs >= fromMs && sentMs < toMs);
   const limits = new Map(Object.entries(lateMs));
   const isHarmed = ({ cause, tookMs, client }: Outcome) =>
     cause !== undefined || tookMs > (limits.get(client) ?? Number.POSITIVE_INFINITY);

@@ -57,12 +57,14 @@ export const command: Command = {
     )) as MeshProfile;
     const policies = (await agent.request("GET", "/v1/policies")) as PolicyObject[];
     const captured = capture(profile, policies, `k${randomBytes(KEY_BYTES).toString("hex")}`);
-    const { text } = captured;
+    await using runner = openRunner(call);
+    const misfits = await replay(captured, runner);
+    // Whoever gets the file must see them, too.
+    const text = misfits.map((misfit) => `# Warning: ${misfit}.\n`).join("") + captured.text;
     if (path !== undefined) writing("mesh file", path, () => writeFileSync(path, text));
     else if (!call.json) terminal.out(text);
     const file = readMeshText(text, name ?? "the captured file");
-    await using runner = openRunner(call);
-    const warnings = [...captured.notes, ...(await replay(captured, runner))];
+    const warnings = [...captured.notes, ...misfits];
     for (const warning of warnings) warn(call, printable(warning));
     const { hosts, services, guesses } = new Mesh(file);
     const counts = `${plural(hosts.length, "host")}, ${plural(services.size, "service")}`;

@@ -62,6 +62,8 @@ export function join(visits: readonly Visit[], sent: readonly Sent[]): JoinedVis
     const { startedWallMs, durationMs, service } = call.record;
     const same = byTrace.get(`${call.from} ${traceIdOf(call.record)}`) ?? [];
     const running = same.slice(0, CANDIDATES_MAX).filter(({ atMs, ms }) => {
+      // A service that calls itself: this visit is the call's result, not its cause.
+      if (service === call.from && durationMs >= ms) return false;
       return atMs - ROUNDING_MS <= startedWallMs && startedWallMs <= atMs + ms + ROUNDING_MS;
     });
     // One trace can be at an instance several times at once. Its calls are then shared out among

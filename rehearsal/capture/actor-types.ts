@@ -16,7 +16,7 @@ export function actorSpecOf(hosts: readonly string[], edges: readonly Edge[]): S
   const errors = sum(edges, (edge) => edge.serverErrors) / calls;
   return {
     hosts: [...new Set(hosts)].sort(),
-    time: times.count === 0 ? "1ms or 10ms?" : times.percentiles(1),
+    time: times.count === 0 ? "1ms or 10ms?" : times.percentiles(),
     ...(errors > 0 && { errors: percent(errors) }),
     actor: {
       keys: `${keys} or ${UNSEEN_FACTOR * keys}?`,

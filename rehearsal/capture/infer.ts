@@ -135,7 +135,7 @@ class Inference {
       ),
       ...[...this.#routed].map((key) => [this.#short(key), { hosts: [] }] as const),
     ];
-    this.#note("These pass no traceparent on, so their own time is an estimate", this.#untraced);
+    this.#note("These pass no traceparent on, so their own time is a guess", this.#untraced);
     return {
       version: MESH_FORMAT,
       namespace: this.#namespace,
@@ -193,7 +193,7 @@ class Inference {
     }
     for (const { backend } of [...this.#loose]) visit([backend]);
     for (const key of this.#listed.keys()) visit([key]);
-    this.#note("Calls that close a cycle are written as clients, which overstates the load", [
+    this.#note("Calls that close a cycle are written as clients, which may overstate the load", [
       ...cycles,
     ]);
   }
@@ -255,7 +255,7 @@ class Inference {
     const groups = groupsOf(edges);
     const calls = new Map(groups.map((group) => [group, this.#call(group, perSecond, protocol)]));
     const order = isTraced
-      ? { steps: this.#steps(key, calls), scale: 1 }
+      ? { steps: this.#steps(key, calls), time: undefined }
       : guessOrder(calls, own.meanMs);
     const errors = this.#errors(
       key,
@@ -266,7 +266,7 @@ class Inference {
     const peak = Math.max(0, ...served.map((each) => each.peak));
     return {
       ...place,
-      time: own.count === 0 ? UNKNOWN_TIME : own.percentiles(order.scale),
+      time: own.count === 0 ? UNKNOWN_TIME : (order.time ?? own.percentiles()),
       workers:
         workers === undefined ? `unlimited or ${Math.max(1, peak)}?` : `${workers} or unlimited?`,
       ...(errors > 0 && { errors: percent(errors) }),
@@ -326,9 +326,12 @@ function guessOrder(calls: ReadonlyMap<Group, CallSpec>, meanMs: number) {
   const isSequential = sum(waits, (ms) => ms) < meanMs;
   const waitedMs = isSequential ? sum(waits, (ms) => ms) : Math.max(0, ...waits);
   const sequential = isSequential ? "true or false?" : "false or true?";
+  const ownMs = Math.max(meanMs / 100, meanMs - waitedMs);
+  // The spread of its times is mostly that of its calls, so only the mean is of use.
+  const time = `${rounded(ownMs)}ms or ${rounded(Math.max(2 * ownMs, meanMs / 4))}ms?`;
   return {
     steps: parallel.length < 2 ? parallel : [{ parallel, sequential }],
-    scale: Math.max(0.01, 1 - waitedMs / (meanMs || 1)),
+    time: parallel.length > 0 ? time : undefined,
   };
 }
 

@@ -48,8 +48,8 @@ export class Distribution {
   }
 
   /** As few percentiles as describe it within a tenth; a cache needs more than p50 and p99. */
-  percentiles(scale: number): Record<string, string> {
-    const at = (rank: number) => Math.max(MS_MIN, scale * this.quantileMs(rank / 100));
+  percentiles(): Record<string, string> {
+    const at = (rank: number) => Math.max(MS_MIN, this.quantileMs(rank / 100));
     const x = (rank: number) => normalQuantile(rank / 100);
     const points = [1, 50, 99];
     const missOf = (rank: number) => {

@@ -4,8 +4,10 @@ import type { PolicyDocument, PolicyObject } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { PolicyIndex } from "../../policies/documents/policy-index.ts";
+import { isRoute, parentService, Route } from "../../policies/routes/route.ts";
 import { type MeshFacts, statusOf } from "../../policies/status.ts";
 import type { SimAgent } from "../../sim/node/agent.ts";
+import type { Mesh } from "../mesh.ts";
 
 /** TLS is not modelled, so these are left out, and HTTPS listeners take plain HTTP. */
 const TLS_KINDS = ["Secret", "ConfigMap", "BackendTLSPolicy"];
@@ -31,16 +33,19 @@ export function inForce(objects: readonly PolicyObject[], namespace: string): Po
   return wantedPolicies(modelled, namespace).map(({ object }) => object);
 }
 
+/** Conditions of other types concern the hosts that a Gateway or a policy would run on. */
+const ABOUT_EFFECT = ["Accepted", "ResolvedRefs", "Effective", "Protected", "Unambiguous"];
+
 function complaintsIn(status: unknown): string[] {
   if (typeof status !== "object" || status === null) return [];
-  const { type, status: holds, message } = status as Partial<Record<string, string>>;
-  const isAboutEffect = type === "Accepted" || type === "ResolvedRefs";
-  if (isAboutEffect) return holds === "False" ? [String(message)] : [];
+  const { type = "", status: holds, message } = status as Partial<Record<string, string>>;
+  if (ABOUT_EFFECT.includes(type)) return holds === "False" ? [String(message)] : [];
   return Object.values(status).flatMap(complaintsIn);
 }
 
 /** What `policy get` would hold against each object, such as a target that does not exist. */
-export function policyWarnings({ node }: SimAgent): string[] {
+export function policyWarnings({ node }: SimAgent, { services }: Mesh): string[] {
+  const listed = new Set([...services.values()].map(({ key }) => key));
   const documents: readonly PolicyDocument[] = [...node.policies.enforced()];
   const index = new PolicyIndex(documents);
   const service = (key: ServiceKey) => node.view().services.get(key);
@@ -51,7 +56,13 @@ export function policyWarnings({ node }: SimAgent): string[] {
     excludedFrom: () => [],
   };
   return documents.flatMap((document) => {
-    const complaints = new Set(complaintsIn(statusOf(document, documents, index, facts)));
+    const refs = isRoute(document) ? (new Route(document).spec.parentRefs ?? []) : [];
+    const parents = refs.flatMap((ref) => parentService(ref, document.namespace) ?? []);
+    const unknown = parents.filter((key) => !listed.has(key));
+    const complaints = new Set([
+      ...complaintsIn(statusOf(document, documents, index, facts)),
+      ...unknown.map((key) => `its parent ${key} is not in the mesh file, so nothing calls it`),
+    ]);
     const title = `${document.kind} ${document.namespace}/${document.name}`;
     return [...complaints].map((complaint) => `${title}: ${complaint}`);
   });

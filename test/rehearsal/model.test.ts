@@ -190,3 +190,21 @@ it("a guess that a run has not touched would not have changed it", () => {
   expect(touched[0]).toBe(0);
   expect(touched.slice(1)).not.toContain(0);
 });
+
+it("a short fault is measured over its own time, and recovery from its end", () => {
+  const text = calling("[one]");
+  const { all } = play(text, { do: ["kill one at 20s for 1s"], for: "30s" });
+  expect(all.requests).toBeLessThan(80);
+  expect(all.errors).toBeGreaterThan(0.9);
+  const early = play(text, { do: ["kill b at 1s for 8s"], for: "30s" }).all;
+  expect(early).toMatchObject({ hasRecovered: true, recovery: expect.closeTo(1_000, -4) });
+});
+
+it("a route whose parent is misspelled earns a warning, unlike one for a name without hosts", () => {
+  const routed = route(`[{ ${to("one")} }]`);
+  const warningsWith = (services: string) =>
+    play(mesh(services, "to: one, rate: 5", routed)).warnings;
+  const one = "one: { hosts: [a], time: 1ms }";
+  expect(warningsWith(one)).toEqual([expect.stringContaining("HTTPRoute default/web")]);
+  expect(warningsWith(`${one}, web: { hosts: [] }`)).toEqual([]);
+});
