@@ -76,7 +76,10 @@ async function runVariant(question: Question, file: MeshFile, runner: Runner, wa
   }));
   const variant: Variant = {
     ...summarize({ usual, flipped }, scenario.expectations),
-    warnings: usual[0]?.warnings ?? [],
+    // A rule that few requests match may stay idle for one seed.
+    warnings: (usual[0]?.warnings ?? []).filter((text) =>
+      usual.every(({ warnings }) => warnings.includes(text)),
+    ),
     hashes: usual.map(({ hash }) => hash),
     seconds: usual.map(({ seconds }) => seconds),
   };

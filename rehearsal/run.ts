@@ -19,7 +19,7 @@ import { type Client, Mesh } from "./mesh.ts";
 import { Applications } from "./model/applications.ts";
 import type { Waits } from "./model/evidence.ts";
 import { entryOf, Injection } from "./model/injection.ts";
-import { inForce, policyWarnings } from "./model/policies.ts";
+import { idleRuleWarning, inForce, policyWarnings, rulesInForce } from "./model/policies.ts";
 import { Onlooker, type Sights, type Watch } from "./onlooker.ts";
 import { type Outcome, type Scores, scoresOf } from "./score.ts";
 
@@ -103,6 +103,8 @@ class Run {
   readonly #fleet: Fleet;
   readonly #onlooker: Onlooker | undefined;
   readonly #outcomes: Outcome[] = [];
+  /** The rules of routes that no request has matched so far. */
+  readonly #idleRules = new Set<string>();
   #unanswered = 0;
 
   constructor(order: RunOrder, probe: Probe | undefined) {
@@ -125,6 +127,8 @@ class Run {
     const { world, hosts } = this.#fleet;
     this.#form();
     const warnings = policyWarnings(hosts[0]?.agent as SimAgent, this.#mesh);
+    for (const rule of this.#order.standIns ? [] : rulesInForce(hosts[0]?.agent as SimAgent))
+      this.#idleRules.add(rule);
     for (const client of this.#mesh.clients) {
       const entrances = hosts.filter(({ name }) => client.via.includes(name));
       for (const stream of arrivals(client, scenario, seed)) {
@@ -155,7 +159,7 @@ class Run {
     return {
       ...scoresOf(this.#outcomes, clients, scenario, lateMs),
       touched: evidence.touched(),
-      warnings,
+      warnings: [...warnings, ...[...this.#idleRules].map(idleRuleWarning)],
       waits: wantsWaits ? evidence.waits : undefined,
       sights: this.#onlooker?.sights(),
       requests,
@@ -176,7 +180,10 @@ class Run {
         applications.hostActors(agent);
         probe?.onJoined(agent);
       },
-      onRecord: (agent, record) => (probe ?? this.#onlooker)?.onRecord(agent, record),
+      onRecord: (agent, record) => {
+        if (this.#idleRules.size > 0) this.#idleRules.delete(record.route?.rule ?? "");
+        (probe ?? this.#onlooker)?.onRecord(agent, record);
+      },
     };
   }
 

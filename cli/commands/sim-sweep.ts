@@ -54,7 +54,7 @@ function formatSweep({ failures, calm }: Sweep, seeds: number, terminal: Termina
   const guesses = [...new Set(shown.flatMap((row) => row.guesses))];
   const hidden = failures.length - shown.length;
   const notes = [
-    `Simulated, mean and range of ${seeds} seeds. Late is over twice the client's usual p99.`,
+    `Simulated, ${seeds === 1 ? "one seed" : `mean and range of ${seeds} seeds`}. Late is over twice the client's usual p99.`,
     shown.some(({ isScreened }) => isScreened) && "* Only screened: one short run, with shortcuts.",
     hidden > 0 && `${hidden} failures did less harm; --json lists all.`,
     guesses.length > 0 &&

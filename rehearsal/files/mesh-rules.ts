@@ -18,13 +18,17 @@ export function unknownName(what: string, word: string, known: Iterable<string>)
 
 function callsOf(name: string, { calls = [] }: ServiceSpec): { to: string; path: Path }[] {
   const one = (call: string | CallSpec, path: Path) =>
-    typeof call === "string" ? { to: call, path } : { to: call.to, path: [...path, "to"] };
+    typeof call === "string"
+      ? { to: call, path, fields: [] }
+      : { to: call.to, path: [...path, "to"], fields: Object.keys(call) };
   return calls.flatMap((step, at) => {
     const path = ["services", name, "calls", at];
     if (typeof step === "string" || !("parallel" in step)) return one(step, path);
     return step.parallel.map((call, place) => one(call, [...path, "parallel", place]));
   });
 }
+
+const HTTP_FIELDS = ["path", "method", "headers", "writes"];
 
 class Review {
   readonly problems: Problem[] = [];
@@ -77,20 +81,32 @@ class Review {
     }
   }
 
-  #checkTarget(to: string, path: Path): void {
-    if (this.#services.has(shortName(this.#spec, to))) return;
-    this.problems.push({ ...unknownName("service", to, this.#services.keys()), path });
+  /** `fields`: those of the call, of which `path` leads to `to`. */
+  #checkTarget(to: string, path: Path, fields: readonly string[]): void {
+    const name = this.#services.get(shortName(this.#spec, to));
+    if (name === undefined) {
+      this.problems.push({ ...unknownName("service", to, this.#services.keys()), path });
+    } else if (this.#spec.services[name]?.actor !== undefined) {
+      for (const field of fields.filter((each) => HTTP_FIELDS.includes(each))) {
+        this.#blame([...path.slice(0, -1), field], "has no effect on a call to an actor");
+      }
+    }
   }
 
   #checkService(name: string, service: ServiceSpec): void {
     const path = ["services", name];
     const { hosts, time, actor } = service;
     this.#checkPlaces(hosts, [...path, "hosts"]);
-    for (const call of callsOf(name, service)) this.#checkTarget(call.to, call.path);
+    for (const call of callsOf(name, service)) this.#checkTarget(call.to, call.path, call.fields);
     if (time === undefined && hosts.length > 0) this.#blame(path, "time is missing");
     for (const field of ["workers", "protocol", "port", "traceparent"] as const) {
       if (actor === undefined || service[field] === undefined) continue;
-      this.#blame([...path, field], "has no effect on actors, which take one call at a time each");
+      this.#blame(
+        [...path, field],
+        field === "workers"
+          ? "has no effect on actors, which take one call at a time each"
+          : "has no effect on actors",
+      );
     }
     if (actor !== undefined && new Set(hosts).size < hosts.length) {
       this.#blame(
@@ -109,12 +125,13 @@ class Review {
   }
 
   #checkClients(): void {
-    for (const [at, { to, gateway, host, name, via = [] }] of this.#spec.clients.entries()) {
+    for (const [at, client] of this.#spec.clients.entries()) {
+      const { to, gateway, host, name, via = [] } = client;
       const path = ["clients", at];
       this.#checkPlaces(via, [...path, "via"]);
       if ((to === undefined) === (gateway === undefined)) {
         this.#blame(path, "must have either to or gateway");
-      } else if (to !== undefined) this.#checkTarget(to, [...path, "to"]);
+      } else if (to !== undefined) this.#checkTarget(to, [...path, "to"], Object.keys(client));
       if (host !== undefined && gateway === undefined) {
         this.#blame([...path, "host"], "has no effect without gateway; via names the hosts");
       }

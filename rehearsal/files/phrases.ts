@@ -77,7 +77,17 @@ export function readStep(phrase: string, mesh: Mesh): Step {
   const isForServices = SERVICE_VERBS.includes(verb as ServiceVerb);
   const places = target.split(",");
   if (isForHosts && (!isForServices || places.every((place) => isPlace(place, mesh)))) {
-    return { ...times, on: "hosts", verb: verb as HostVerb, hosts: hostsOf(places, mesh) };
+    const hosts = hostsOf(places, mesh);
+    if (isForServices && mesh.services.has(target)) {
+      const both = `${target} is both a place and a service`;
+      throw new PhraseError(
+        `${both}; write ${target}@HOST for the service, or ${target},${target} for the place`,
+      );
+    }
+    if (verb === "cut" && hosts.length === mesh.hosts.length) {
+      throw new PhraseError("cut parts some hosts from the others, so it must not name all");
+    }
+    return { ...times, on: "hosts", verb: verb as HostVerb, hosts };
   }
   if (verb === "scale" && target.includes("@"))
     throw new PhraseError("scale takes a whole service");

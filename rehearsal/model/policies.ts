@@ -7,6 +7,7 @@ import { PolicyIndex } from "../../policies/documents/policy-index.ts";
 import { isRoute, parentService, Route } from "../../policies/routes/route.ts";
 import { type MeshFacts, statusOf } from "../../policies/status.ts";
 import type { SimAgent } from "../../sim/node/agent.ts";
+import { ruleRequests } from "../capture/rule-requests.ts";
 import type { Mesh } from "../mesh.ts";
 
 /** TLS is not modelled, so these are left out, and HTTPS listeners take plain HTTP. */
@@ -66,4 +67,17 @@ export function policyWarnings({ node }: SimAgent, { services }: Mesh): string[]
     const title = `${document.kind} ${document.namespace}/${document.name}`;
     return [...complaints].map((complaint) => `${title}: ${complaint}`);
   });
+}
+
+/** By the names that records give them. */
+export function rulesInForce({ node }: SimAgent): Iterable<string> {
+  const objects = [...node.policies.enforced()].map(({ object, namespace, name }) => ({
+    ...object,
+    metadata: { namespace, name },
+  }));
+  return ruleRequests(objects).keys();
+}
+
+export function idleRuleWarning(rule: string): string {
+  return `${rule} matches no request of the mesh file; if real ones match it, add a call with their path and headers`;
 }

@@ -101,7 +101,7 @@ export function describeGuesses({ guesses }: Variant): string[] {
   const which = `${others} ${moving.length > 0 ? "other " : ""}`;
   return [
     ...lines,
-    `${which}${others === 1 ? "guess does" : "guesses do"} not move these results.`,
+    `${which}${others === 1 ? "guess does" : "guesses do"} not move these results much.`,
   ];
 }
 

@@ -203,8 +203,28 @@ it("a short fault is measured over its own time, and recovery from its end", () 
 it("a route whose parent is misspelled earns a warning, unlike one for a name without hosts", () => {
   const routed = route(`[{ ${to("one")} }]`);
   const warningsWith = (services: string) =>
-    play(mesh(services, "to: one, rate: 5", routed)).warnings;
+    play(mesh(services, "to: one, rate: 5", routed)).warnings.filter((text) =>
+      text.includes("parent"),
+    );
   const one = "one: { hosts: [a], time: 1ms }";
   expect(warningsWith(one)).toEqual([expect.stringContaining("HTTPRoute default/web")]);
   expect(warningsWith(`${one}, web: { hosts: [] }`)).toEqual([]);
+});
+
+it("a rule that no request matches earns a warning", () => {
+  const rules = route(`[{ matches: [{ path: { value: /new } }], ${to("web")} }, { ${to("web")} }]`);
+  expect(play(mesh(WEB, undefined, rules)).warnings).toEqual([
+    expect.stringContaining("HTTPRoute default/web, rule 1 matches no request"),
+  ]);
+});
+
+it("what would have no effect, or two, is refused", () => {
+  const actors = "cart: { hosts: [a], time: 1ms, actor: { keys: 5 } }";
+  expect(() => play(mesh(actors, "to: cart, rate: 1, path: /a"))).toThrow("path: has no effect");
+  expect(() => play(mesh(WEB), { do: ["cut east,west"] })).toThrow("must not name all");
+  const twice = mesh("b: { hosts: [a], time: 1ms }", "to: b, rate: 20");
+  expect(() => play(twice, { do: ["kill b"] })).toThrow("both a place and a service");
+  expect(
+    ["kill b@a", "kill b,b"].map((fault) => play(twice, { do: [fault] }).all.errors === 1),
+  ).toEqual([true, false]);
 });
