@@ -134,7 +134,7 @@ describe("the store in SQLite", () => {
   it("notices a changed byte in a state, and goes on serving other actors", () => {
     const path = saved("balance 100");
     const content = fs.readFileSync(path);
-    content.write("9", content.indexOf("100"));
+    content.write("balance 9", content.indexOf("balance 1"));
     fs.writeFileSync(path, content);
     const { tables } = open(path);
     expect(() => tables.perform("load", [ADA])).toThrow(failing("store_damaged", "shop/cart/ada"));
