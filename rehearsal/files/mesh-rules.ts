@@ -16,7 +16,10 @@ export function unknownName(what: string, word: string, known: Iterable<string>)
   return { path: [], message: `there is no ${what} "${word}"`, word, known: [...known] };
 }
 
-function callsOf(name: string, { calls = [] }: ServiceSpec): { to: string; path: Path }[] {
+function callsOf(
+  name: string,
+  { calls = [] }: ServiceSpec,
+): { to: string; path: Path; fields: string[] }[] {
   const one = (call: string | CallSpec, path: Path) =>
     typeof call === "string"
       ? { to: call, path, fields: [] }
