@@ -5,6 +5,8 @@ import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } f
 import { join, resolve } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { RequestDetail } from "../../observe/contract.ts";
+import { readMeshText } from "../../rehearsal/files/mesh-file.ts";
+import { Mesh } from "../../rehearsal/mesh.ts";
 import { isMissing } from "../programs/programs.ts";
 import { installGatewayApi } from "./gateway-api.ts";
 import { addProgram, toolsImage } from "./images.ts";
@@ -151,6 +153,27 @@ describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
         [2, "reviews", "/ratings/1"],
       ]);
     }, 30_000);
+  });
+
+  it("is captured for a rehearsal, which knows that the catalog has one host", async () => {
+    await curl(east, SHOPPER, as("anyone", "'storefront:9080/books/1?planted=[1-60]'"), 60);
+    const capture =
+      "kubectl -n grapevine-system exec ds/grapevine-agent -- grapevine sim capture >mesh.yaml";
+    expect(readFileSync("docs/rehearsal.md", "utf8")).toContain(capture);
+    const rehearse = "bin/grapevine sim try mesh.yaml 'kill h1' --for 10s --seeds 1 --json";
+    const { result } = JSON.parse(
+      await lab.run("lab", ["bash", "-ec", `cd ${work}; ${capture}; ${rehearse}`]),
+    );
+    const text = readFileSync(join(work, "mesh.yaml"), "utf8");
+    expect(text).not.toMatch(/planted|tester|did not answer/);
+    const { services } = new Mesh(readMeshText(text, "mesh.yaml"));
+    const callees = services
+      .get("storefront")
+      ?.steps.flat()
+      .map(({ to }) => to);
+    expect(new Set(callees)).toEqual(new Set(["catalog", "reviews"]));
+    expect(services.get("catalog")?.hosts).toEqual(["h1"]);
+    expect(result.causes[0].cause).toMatch(/^catalog: /);
   });
 
   it("mirrors requests", async () => {
