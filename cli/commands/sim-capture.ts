@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import type { PolicyObject } from "../../core/policy.ts";
 import { plural } from "../../observe/format.ts";
 import type { MeshProfile } from "../../observe/profile/contract.ts";
+import { valueAt } from "../../policies/documents/fields.ts";
 import { capture, replay } from "../../rehearsal/capture/capture.ts";
 import { durationMs } from "../../rehearsal/files/amounts.ts";
 import { readMeshText } from "../../rehearsal/files/mesh-file.ts";
@@ -17,6 +18,18 @@ import { printable } from "../text-table.ts";
 
 const LAST = "5m";
 const KEY_BYTES = 16;
+
+/** Records name a rule by its place, which a new version of the route may give to another rule. */
+function changedRoutes({ profiles }: MeshProfile, policies: readonly PolicyObject[]): string[] {
+  const coveredMs = Math.max(0, ...profiles.map(({ firstMs }) => firstMs));
+  return policies.flatMap((object) => {
+    const ageMs = Date.now() - Date.parse(String(valueAt(object, "status.signature.acceptedAt")));
+    if (!String(object["kind"]).endsWith("Route") || !(ageMs < coveredMs)) return [];
+    const route = `${object["kind"]} ${valueAt(object, "metadata.name")}`;
+    const seconds = Math.floor(ageMs / 1_000);
+    return `${route} changed ${seconds} s ago, so earlier calls may count for the wrong rule; capture again with a shorter --last`;
+  });
+}
 
 export const command: Command = {
   path: ["sim", "capture"],
@@ -58,7 +71,7 @@ export const command: Command = {
     const policies = (await agent.request("GET", "/v1/policies")) as PolicyObject[];
     const captured = capture(profile, policies, `k${randomBytes(KEY_BYTES).toString("hex")}`);
     await using runner = openRunner(call);
-    const misfits = await replay(captured, runner);
+    const misfits = [...changedRoutes(profile, policies), ...(await replay(captured, runner))];
     // Whoever gets the file must see them, too.
     const text = misfits.map((misfit) => `# Warning: ${misfit}.\n`).join("") + captured.text;
     if (path !== undefined) writing("mesh file", path, () => writeFileSync(path, text));

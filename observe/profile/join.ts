@@ -48,6 +48,32 @@ function countFound(visits: readonly JoinedVisit[]): void {
   }
 }
 
+/**
+ * Gives each call to the service that made it. A workload need not be named like its service: in
+ * Kubernetes it is a ServiceAccount. Where the trace leaves a doubt, the call stays the workload's.
+ */
+export function withServices(visits: readonly Visit[], sent: readonly Sent[]): Sent[] {
+  const byTrace = Map.groupBy(visits, ({ trace }) => trace);
+  return sent.map((call) => {
+    const { from, record } = call;
+    const { startedWallMs, durationMs } = record;
+    const same = byTrace.get(traceIdOf(record) ?? "")?.slice(0, CANDIDATES_MAX) ?? [];
+    const around = same.filter(
+      ({ atMs, ms }) =>
+        ms > durationMs &&
+        atMs - ROUNDING_MS <= startedWallMs &&
+        startedWallMs + durationMs <= atMs + ms + ROUNDING_MS,
+    );
+    const services = [...new Set(around.map(({ service }) => service))];
+    const alike = services.filter((service) => service.startsWith(from));
+    const [service, other] = alike.length > 0 ? alike : services;
+    const isKnown = same.some((visit) => visit.service === from);
+    return isKnown || service === undefined || other !== undefined
+      ? call
+      : { from: service, record };
+  });
+}
+
 /** The visits come back in the order of their arrival. */
 export function join(visits: readonly Visit[], sent: readonly Sent[]): JoinedVisit[] {
   const joined = visits

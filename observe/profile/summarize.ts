@@ -13,7 +13,15 @@ import {
   type Sample,
   type ServiceProfile,
 } from "./contract.ts";
-import { type JoinedVisit, join, type Kept, ROUNDING_MS, type Sent, type Visit } from "./join.ts";
+import {
+  type JoinedVisit,
+  join,
+  type Kept,
+  ROUNDING_MS,
+  type Sent,
+  type Visit,
+  withServices,
+} from "./join.ts";
 
 /** Values in the samples of all services together; an answer has 256 KiB at most. */
 const VALUES_MAX = 12_000;
@@ -164,7 +172,7 @@ export function profileOf(
     visits.isFull ? earliest(visits.items.map(({ atMs, ms }) => atMs + ms)) : 0,
     sent.isFull ? earliest(sent.items.map(({ record }) => endOf(record))) : 0,
   );
-  const calls = sent.items.filter(isModelled);
+  const calls = withServices(visits.items, sent.items.filter(isModelled));
   const recent = calls.filter(({ record }) => endOf(record) >= fromMs);
   // The calls of a request that began earlier may have been dropped.
   const served = join(visits.items, calls).filter(({ atMs }) => atMs >= fromMs);

@@ -69,6 +69,9 @@ async function loadShop(): Promise<void> {
 
 const apply = (name: string) => east.kubectl("apply", "-f", `${SHOP}/policies/${name}.yaml`);
 const as = (user: string, url = "storefront:9080/books/1") => `-H x-user:${user} ${url}`;
+/** The same page, again and again. */
+const pages = (count: number) =>
+  east.exec(SHOPPER, `curl -sS -m 30 'storefront:9080/books/1#[1-${count}]' 2>&1; true`);
 const SECOND = "reviews-v2:9080/reviews/1";
 
 describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
@@ -130,9 +133,7 @@ describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
 
   it("routes by version", async () => {
     await apply("by-version");
-    await until(
-      async () => !(await curl(east, SHOPPER, "'storefront:9080/books/[1-12]'")).includes('"v2"'),
-    );
+    await until(async () => !(await pages(12)).includes('"v2"'));
     await answers(east, SHOPPER, as("tester"), /"stars": 5.*"v2"/);
   });
 
@@ -156,7 +157,7 @@ describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
   });
 
   it("is captured for a rehearsal, which knows that the catalog has one host", async () => {
-    await curl(east, SHOPPER, as("anyone", "'storefront:9080/books/1?planted=[1-60]'"), 60);
+    await pages(60);
     const capture =
       "kubectl -n grapevine-system exec ds/grapevine-agent -- grapevine sim capture >mesh.yaml";
     expect(readFileSync("docs/rehearsal.md", "utf8")).toContain(capture);
@@ -165,13 +166,15 @@ describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
       await lab.run("lab", ["bash", "-ec", `cd ${work}; ${capture}; ${rehearse}`]),
     );
     const text = readFileSync(join(work, "mesh.yaml"), "utf8");
-    expect(text).not.toMatch(/planted|tester|did not answer/);
+    expect(text).not.toMatch(/\/books\b|tester|did not answer/);
+    expect(text).toContain("HTTPRoute reviews changed");
     const { services } = new Mesh(readMeshText(text, "mesh.yaml"));
     const callees = services
       .get("storefront")
       ?.steps.flat()
       .map(({ to }) => to);
     expect(new Set(callees)).toEqual(new Set(["catalog", "reviews"]));
+    expect(services.get("reviews-v2")?.steps.flat()).toMatchObject([{ to: "ratings" }]);
     expect(services.get("catalog")?.hosts).toEqual(["h1"]);
     expect(result.causes[0].cause).toMatch(/^catalog: /);
   });
