@@ -1,5 +1,6 @@
 /** Finds, among the recent requests of one host, the calls that an instance made for each that it served. */
 import type { DecisionRecord } from "../../core/record.ts";
+import { servingService } from "../history.ts";
 import { traceIdOf } from "../trace.ts";
 
 /** A request that an instance of this host has served. */
@@ -64,9 +65,13 @@ export function withServices(visits: readonly Visit[], sent: readonly Sent[]): S
         atMs - ROUNDING_MS <= startedWallMs &&
         startedWallMs + durationMs <= atMs + ms + ROUNDING_MS,
     );
-    const services = [...new Set(around.map(({ service }) => service))];
-    const alike = services.filter((service) => service.startsWith(from));
-    const [service, other] = alike.length > 0 ? alike : services;
+    // A like name is better evidence than times, which a busy host takes late.
+    const alike = same.filter(
+      ({ service }) => service.startsWith(from) && service !== servingService(record),
+    );
+    const [service, other] = new Set(
+      (alike.length > 0 ? alike : around).map((visit) => visit.service),
+    );
     const isKnown = same.some((visit) => visit.service === from);
     return isKnown || service === undefined || other !== undefined
       ? call

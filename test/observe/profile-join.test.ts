@@ -35,5 +35,10 @@ it("finds the service behind a ServiceAccount, unless the trace leaves a doubt",
   };
   expect(callerOf("shop/default", "shop/web")).toBe("shop/web");
   expect(callerOf("shop/reviews", "shop/web", "shop/reviews-v2")).toBe("shop/reviews-v2");
+  const late = { service: "shop/reviews-v2", instance: "a", trace, atMs: 103, ms: 9, status: 200 };
+  const outer = { ...late, service: "shop/web", atMs: 90, ms: 30 };
+  expect(withServices([outer, late], [{ from: "shop/reviews", record }])[0]?.from).toBe(
+    late.service,
+  );
   expect(callerOf("shop/default", "shop/web", "shop/cart")).toBe("shop/default");
 });
