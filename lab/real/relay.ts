@@ -19,6 +19,8 @@ const HOST = "127.0.0.1";
 const PORTS_FROM = 20_000;
 const PORTS = 10_000;
 const TRIES_MAX = 200;
+/** A gate that is shut does not hold its port, so no other gate of this process may find it free. */
+const reserved = new Set<number>();
 /** A connection appears among the descriptors of its process only after a moment. */
 const IDENTIFY_MS = 50;
 
@@ -74,7 +76,10 @@ export class Relay {
 
   close(): void {
     this.#isOver = true;
-    for (const gate of this.#gates) gate.shut();
+    for (const gate of this.#gates) {
+      gate.shut();
+      reserved.delete(gate.port);
+    }
     for (const socket of this.#undecided) socket.destroy();
     for (const relayed of [...this.#relayed]) relayed.reset();
   }
@@ -174,6 +179,8 @@ export class RelayGate {
   async reserve(): Promise<void> {
     for (let tries = 1; ; tries += 1) {
       this.#port = PORTS_FROM + Math.floor(Math.random() * PORTS);
+      if (reserved.has(this.#port) && tries < TRIES_MAX) continue;
+      reserved.add(this.#port);
       try {
         await this.#listen();
         break;

@@ -1,7 +1,7 @@
 /**
  * `npm run fidelity [-- --runs N --only TEXT]`: captures a real shop, predicts scenarios from that
  * file, and compares each prediction with real runs that have the same arrivals. Exits with 1 if one is
- * missed. It takes a quarter of an hour, and needs an idle machine.
+ * missed. It takes twenty minutes, and needs an idle machine.
  */
 import { parseArgs } from "node:util";
 import { formatTable } from "../../cli/text-table.ts";
@@ -94,16 +94,11 @@ const layouts = [...new Set(CASES.map(([, client]) => layoutOf(client)))];
 const files = new Map(
   await Promise.all(layouts.map(async (layout) => [layout, await captureShop(layout)] as const)),
 );
-const measured: Scores[][] = [];
-for (const [at, [faults, client]] of CASES.entries()) {
-  process.stderr.write(`${at + 1} of ${CASES.length}: ${titleOf(faults, client)}\n`);
-  measured.push(await measure(layoutOf(client), faults));
-}
-const rows = CASES.map(([faults, name, isOverload], at) => {
+function compare([faults, name, isOverload]: (typeof CASES)[number], measured: readonly Scores[]) {
   const file = files.get(layoutOf(name)) as MeshFile;
   const ofClient = (runs: readonly Scores[]) =>
     clientsOf(runs).find(({ client }) => client === name) as ClientSummary;
-  const real = ofClient(measured[at] ?? []);
+  const real = ofClient(measured);
   const simulated = ofClient(
     seeds.map((seed) => run({ file, scenario: scenarioOf(layoutOf(name), faults), seed })),
   );
@@ -118,8 +113,9 @@ const rows = CASES.map(([faults, name, isOverload], at) => {
     simulated,
     misses: misses.filter(Boolean).join(", "),
   };
-});
-type Row = (typeof rows)[number];
+}
+
+type Row = ReturnType<typeof compare>;
 const latency = (measure: "p50" | "p99") => (row: Row) =>
   [row.real, row.simulated].map((each) => formatDuration(each[measure]?.mean ?? null)).join("; ");
 const columns = [
@@ -130,5 +126,14 @@ const columns = [
   { title: "P99", cell: latency("p99") },
   { title: "MISSED", cell: ({ misses }: Row) => misses },
 ];
-process.stdout.write(formatTable(rows, columns, (_style, text) => text));
+const tableOf = (some: readonly Row[]) => formatTable(some, columns, (_style, text) => text);
+const rows: Row[] = [];
+for (const each of CASES) {
+  const [faults, client] = each;
+  rows.push(compare(each, await measure(layoutOf(client), faults)));
+  process.stderr.write(
+    `${rows.length} of ${CASES.length}: ${tableOf(rows.slice(-1)).split("\n")[1]}\n`,
+  );
+}
+process.stdout.write(tableOf(rows));
 process.exitCode = rows.some(({ misses }) => misses !== "") ? 1 : 0;
