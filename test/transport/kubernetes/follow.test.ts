@@ -46,7 +46,7 @@ describe("requests", () => {
     expect(await api.find(PODS)).toBeUndefined();
   });
 
-  test("are repeated after 429, but not for ever", async () => {
+  test("are repeated after 429, up to a limit", async () => {
     const busy = json({}, 429, { "retry-after": "0" });
     const last = json({}, 429, { "retry-after": "7" });
     const { api } = await scriptedServer(busy, json({ a: 1 }), busy, busy, busy, busy, last);
