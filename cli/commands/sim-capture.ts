@@ -71,7 +71,11 @@ export const command: Command = {
     const policies = (await agent.request("GET", "/v1/policies")) as PolicyObject[];
     const captured = capture(profile, policies, `k${randomBytes(KEY_BYTES).toString("hex")}`);
     await using runner = openRunner(call);
-    const misfits = [...changedRoutes(profile, policies), ...(await replay(captured, runner))];
+    // The traffic cannot be captured again later, so a replay that fails must not cost the file.
+    const replayed = await replay(captured, runner).catch((error: Error) => [
+      `the file cannot be replayed as it is: ${error.message.replace(/\s+/g, " ")}`,
+    ]);
+    const misfits = [...changedRoutes(profile, policies), ...replayed];
     // Whoever gets the file must see them, too.
     const text = misfits.map((misfit) => `# Warning: ${misfit}.\n`).join("") + captured.text;
     if (path !== undefined) writing("mesh file", path, () => writeFileSync(path, text));
