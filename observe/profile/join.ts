@@ -59,16 +59,16 @@ export function withServices(visits: readonly Visit[], sent: readonly Sent[]): S
     const { from, record } = call;
     const { startedWallMs, durationMs } = record;
     const same = byTrace.get(traceIdOf(record) ?? "")?.slice(0, CANDIDATES_MAX) ?? [];
-    const around = same.filter(
+    // The request that the call has caused is in its trace, too, and may seem to last longer.
+    const others = same.filter(({ service }) => service !== servingService(record));
+    const around = others.filter(
       ({ atMs, ms }) =>
         ms > durationMs &&
         atMs - ROUNDING_MS <= startedWallMs &&
         startedWallMs + durationMs <= atMs + ms + ROUNDING_MS,
     );
     // A like name is better evidence than times, which a busy host takes late.
-    const alike = same.filter(
-      ({ service }) => service.startsWith(from) && service !== servingService(record),
-    );
+    const alike = others.filter(({ service }) => service.startsWith(from));
     const [service, other] = new Set(
       (alike.length > 0 ? alike : around).map((visit) => visit.service),
     );

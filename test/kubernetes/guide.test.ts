@@ -23,6 +23,7 @@ const blocks = [...readFileSync("docs/kubernetes.md", "utf8").matchAll(/^```sh\n
   ([, text]) => text ?? "",
 );
 const used = new Set<string>();
+let installedAtMs = 0;
 
 /** Runs the block that contains these words. */
 function follow(
@@ -96,6 +97,7 @@ describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
   it("leads from nothing to a canary", async () => {
     await follow("helm upgrade --install");
     await rolledOut(east);
+    installedAtMs = Date.now();
     await follow("create namespace bookstore");
     await follow("shift.yaml");
     await until(async () => (await follow("grep -c")) === "5\n");
@@ -162,21 +164,24 @@ describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
       "kubectl -n grapevine-system exec ds/grapevine-agent -- grapevine sim capture >mesh.yaml";
     expect(readFileSync("docs/rehearsal.md", "utf8")).toContain(capture);
     const rehearse = "bin/grapevine sim try mesh.yaml 'kill h1' --for 10s --seeds 1 --json";
+    // The agents still remember the requests of other test files.
+    const last = `--last ${Math.ceil((Date.now() - installedAtMs) / 1_000)}s`;
     const { result } = JSON.parse(
-      await lab.run("lab", ["bash", "-ec", `cd ${work}; ${capture}; ${rehearse}`]),
+      await lab.run("lab", ["bash", "-ec", `cd ${work}; ${capture} ${last}; ${rehearse}`]),
     );
     const text = readFileSync(join(work, "mesh.yaml"), "utf8");
     expect(text).not.toMatch(/\/books\b|tester|did not answer/);
     expect(text).toContain("HTTPRoute reviews changed");
-    const { services } = new Mesh(readMeshText(text, "mesh.yaml"));
+    const { services, namespace } = new Mesh(readMeshText(text, "mesh.yaml"));
+    const own = (name: string) => (namespace === "bookstore" ? name : `bookstore/${name}`);
     const callees = services
-      .get("storefront")
+      .get(own("storefront"))
       ?.steps.flat()
       .map(({ to }) => to);
-    expect(new Set(callees)).toEqual(new Set(["catalog", "reviews"]));
-    expect(services.get("reviews-v2")?.steps.flat()).toMatchObject([{ to: "ratings" }]);
-    expect(services.get("catalog")?.hosts).toEqual(["h1"]);
-    expect(result.causes[0].cause).toMatch(/^catalog: /);
+    expect(new Set(callees)).toEqual(new Set([own("catalog"), own("reviews")]));
+    expect(services.get(own("reviews-v2"))?.steps.flat()).toMatchObject([{ to: own("ratings") }]);
+    expect(services.get(own("catalog"))?.hosts).toEqual(["h1"]);
+    expect(result.causes[0].cause).toMatch(new RegExp(`^${own("catalog")}: `));
   });
 
   it("mirrors requests", async () => {
