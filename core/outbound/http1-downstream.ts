@@ -544,6 +544,7 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
       case "asking":
         if (!this.#body.isDone) this.destroy();
         else if (this.#deadline === Number.POSITIVE_INFINITY) {
+          this.#request?.onClientEnd();
           this.#wait(this.#context.limits.halfCloseGraceMs);
         }
         return;

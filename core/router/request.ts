@@ -302,6 +302,12 @@ export class Request implements StreamEnd, CarrierWaiter {
     this.#stream?.take(bytes, isThrough);
   }
 
+  /** The client has closed its side of the connection: it has either given up, or still waits. */
+  onClientEnd(): void {
+    if (this.#isDone || this.#isHeadForwarded) return;
+    this.#record.clientEndMs ??= this.#now() - this.#startedAt;
+  }
+
   /** Gives the request up; nothing is heard of it any more. */
   cancel(reason: GrapevineError): void {
     if (this.#rest !== undefined) {

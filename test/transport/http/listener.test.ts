@@ -261,6 +261,8 @@ describe("connections that end early", () => {
     gone.socket.end();
     await gone.until(({ isClosed }) => isClosed);
     await eventually(() => rig.canceled.length === 1);
+    const { clientEndMs, durationMs } = rig.path.records.at(-1) ?? {};
+    expect(clientEndMs).toBeLessThanOrEqual(Number(durationMs) - 199);
   });
 
   it("cancels a silent response whose client was gone before it began", async () => {
