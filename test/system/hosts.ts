@@ -13,8 +13,10 @@ const START_MS_MAX = 60_000;
 const SERVICE = `require("node:http").createServer(({ url, headers }, response) =>
   response.end(url === "/caller" ? headers["x-forwarded-for"] : "hello"))
   .listen(8080, "127.0.0.1", () => console.log("ready"))`;
-/** Names are looked up in the hosts file alone. */
-const MOUNT = 'mount --bind "$0/hosts" /etc/hosts && mount --bind "$0/nsswitch" /etc/nsswitch.conf';
+/** Names are looked up in the hosts file alone, unless a test has a DNS server of its own. */
+const MOUNT = `mount --bind "$0/hosts" /etc/hosts && mount --bind "$0/nsswitch" /etc/nsswitch.conf &&
+  { [ ! -e "$0/resolv" ] || mount --bind "$0/resolv" /etc/resolv.conf; }`;
+const nsswitch = (sources: string) => `passwd: files\ngroup: files\nhosts: ${sources}\n`;
 
 let networks = 0;
 
@@ -26,7 +28,7 @@ export class Hosts implements AsyncDisposable {
   #authority: Promise<unknown> | undefined;
 
   constructor(...names: readonly string[]) {
-    writeFileSync(this.#file("nsswitch"), "passwd: files\ngroup: files\nhosts: files\n");
+    writeFileSync(this.#file("nsswitch"), nsswitch("files"));
     this.resolve({});
     for (const name of ["hub", ...names]) {
       execFileSync("ip", ["netns", "add", this.#network(name)]);
@@ -56,6 +58,17 @@ export class Hosts implements AsyncDisposable {
     writeFileSync(this.#file("hosts"), `127.0.0.1 localhost\n${lines.join("")}`);
   }
 
+  /** Programs that start from now on use DNS, with this resolv.conf. */
+  useDns(resolvConf: string): void {
+    writeFileSync(this.#file("nsswitch"), nsswitch("files dns"));
+    writeFileSync(this.#file("resolv"), resolvConf);
+  }
+
+  /** Runs a script on a host; resolves on its first output. */
+  async evaluate(host: string, script: string): Promise<void> {
+    await this.#spawn(host, "--eval", script);
+  }
+
   /** `as` is the host whose identity the agent uses, if not its own. */
   async start(host: string, flags: readonly string[] = [], as = host): Promise<AgentProcess> {
     const [ca, identity] = [this.#file("ca"), this.#file(`${as}.id`)];
@@ -72,7 +85,7 @@ export class Hosts implements AsyncDisposable {
 
   /** Offers a service that is named after the host. */
   async serve(agent: AgentProcess): Promise<void> {
-    await this.#spawn(agent.name, "--eval", SERVICE);
+    await this.evaluate(agent.name, SERVICE);
     const ports = [{ port: 8080 }];
     await this.fleet.api(agent, "PUT", `/v1/services/default/${agent.name}/one`, { ports });
   }
