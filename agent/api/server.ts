@@ -9,6 +9,7 @@ import { createServer, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Logger } from "pino";
 import { GrapevineError } from "../../core/errors.ts";
+import { readBeforeIdleClose } from "../../transport/http/idle-close.ts";
 import { ACTORS_PATH } from "../actors/actor-socket.ts";
 import type { ActorSessions } from "./actor-sessions.ts";
 import { handleAudited } from "./audited.ts";
@@ -77,6 +78,7 @@ class LocalApiServer implements LocalApi {
       shouldUpgradeCallback: ({ headers }) => headers.upgrade?.toLowerCase() === "websocket",
     });
     this.#server.maxConnections = CONNECTIONS_MAX;
+    readBeforeIdleClose(this.#server);
     this.#server.on("request", (request, response) => void this.#onRequest(request, response));
     this.#server.on("upgrade", async (request, socket, head) => {
       socket.on("error", () => socket.destroy());

@@ -10,6 +10,7 @@ import type { AddressInfo } from "node:net";
 import { isIP } from "node:net";
 import { gzipSync } from "node:zlib";
 import { GrapevineError } from "../../core/errors.ts";
+import { readBeforeIdleClose } from "../../transport/http/idle-close.ts";
 import { type Dashboard, fileOf, login } from "./dashboard.ts";
 import type { Exemplar, MetricsRegistry } from "./metrics.ts";
 
@@ -56,6 +57,7 @@ export async function createAdminListener(options: AdminOptions): Promise<AdminL
   const { host, port } = options;
   const server = createServer({ maxHeaderSize: 16 * 1024, requestTimeout: REQUEST_TIMEOUT_MS });
   server.maxConnections = CONNECTIONS_MAX;
+  readBeforeIdleClose(server);
   server.on("request", async (request, response) => {
     response.on("error", () => undefined);
     write(request, response, await answer(request, options));

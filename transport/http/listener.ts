@@ -496,7 +496,10 @@ class ListenerServer implements ReplaceableListener {
       this.#sweeper = undefined;
     }
     const now = this.#options.requests.now();
-    for (const connection of [...this.#open]) connection.onSweep(now);
+    // After a stall, a request may be waiting to be read on a connection that looks idle.
+    setImmediate(() => {
+      for (const connection of [...this.#open]) connection.onSweep(now);
+    });
   }
 
   #report(kind: "listener_failed", message: string): void {
