@@ -3,8 +3,8 @@ import { loadsOf } from "./arrivals.ts";
 import { Mesh } from "./mesh.ts";
 import type { RunOrder } from "./run.ts";
 
-/** A slow core's; see `npm run bench -- rehearsal`. */
-const REQUESTS_PER_CPU_SECOND = 20_000;
+/** With one host; the rate falls with the fourth root of their number. See `npm run bench -- rehearsal`. */
+const REQUESTS_PER_CPU_SECOND = 28_000;
 /** Hosts that gossip for a second. */
 const HOST_SECONDS_PER_CPU_SECOND = 4_000;
 
@@ -35,8 +35,9 @@ export function costOf({ file, scenario, standIns, flipped }: RunOrder): Cost {
   }
   const { beforeMs, forMs, afterMs } = scenario;
   const hostSeconds = (mesh.hosts.length * (beforeMs + forMs + afterMs)) / 1_000;
+  const perCpuSecond = REQUESTS_PER_CPU_SECOND / mesh.hosts.length ** 0.25;
   return {
     clientRequests,
-    cpuSeconds: requests / REQUESTS_PER_CPU_SECOND + hostSeconds / HOST_SECONDS_PER_CPU_SECOND,
+    cpuSeconds: requests / perCpuSecond + hostSeconds / HOST_SECONDS_PER_CPU_SECOND,
   };
 }

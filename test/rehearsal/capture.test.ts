@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { Pseudonyms } from "../../rehearsal/capture/pseudonyms.ts";
 import { type Call, Mesh, type Service } from "../../rehearsal/mesh.ts";
 import { Draws } from "../../sim/engine/draws.ts";
+import { FakeAgent } from "../cli/terminal.ts";
 import { orderOf, play } from "./fixture.ts";
 import { captureOf } from "./simulated-capture.ts";
 
@@ -160,4 +161,24 @@ it("several instances on one host come back, as the pods of a node are", () => {
     "back: { hosts: [a, b, b]",
   );
   expect(captureOf(text, { for: "10s" }).spec.services["back"]?.hosts).toEqual(["a", "b", "b"]);
+});
+
+it("writes a file that cannot be replayed, with a warning, since its traffic has passed", async () => {
+  const { profile } = captureOf(shop("traceparent: true, calls: [back]"), { for: "5s" });
+  const toWeb = {
+    apiVersion: "gateway.networking.k8s.io/v1",
+    kind: "HTTPRoute",
+    metadata: { name: "back", namespace: "default" },
+    spec: {
+      parentRefs: [{ group: "", kind: "Service", name: "back" }],
+      rules: [{ backendRefs: [{ name: "web", port: 80 }] }],
+    },
+  };
+  await using agent = await FakeAgent.start({
+    "GET /v1/mesh/profile?lastMs=300000": { body: profile },
+    "GET /v1/policies": { body: [toWeb] },
+  });
+  const { code, out } = await agent.run(["sim", "capture"]);
+  expect(out).toMatch(/^# Warning: the file cannot be replayed as it is: with the routes in force/);
+  expect([code, out]).toEqual([0, expect.stringContaining("to: back")]);
 });

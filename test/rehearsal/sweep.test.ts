@@ -24,3 +24,13 @@ it("screening finds the worst failures of the full sweep, and threads change no 
   const order = orderOf(JSON.stringify(spec), { do: "power z0" });
   expect(await runner.runAll("one", [order])).toEqual([run(order)]);
 });
+
+it("knows beforehand that half an hour of a busy mesh takes over ten minutes", () => {
+  const order = orderOf(
+    `zones: { z: [${Array.from({ length: 50 }, (_, at) => `h${at}`)}] }
+clients: [{ to: web, rate: 5000 }]
+services: { web: { hosts: [z], time: 5ms } }`,
+    { for: "30m" },
+  );
+  expect(new Runner({ threads: 1 }).secondsFor([order])).toBeGreaterThan(600);
+});
