@@ -11,7 +11,7 @@ import { enrolNode, NodeRights } from "../kubernetes/enrolment.ts";
 import { ClusterObjects } from "../kubernetes/node/cluster-objects.ts";
 import { NodeAgent } from "../kubernetes/node/node-agent.ts";
 import { NodeFiles } from "../kubernetes/node/node-files.ts";
-import { isBeingRemoved } from "../kubernetes/node/removal.ts";
+import { Removal } from "../kubernetes/node/removal.ts";
 import { configOfSlot, type Slot, takeSlot } from "../kubernetes/node/slots.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Agent } from "./agent.ts";
@@ -63,17 +63,27 @@ class KubernetesNode implements Platform<Agent> {
   readonly config: AgentConfig;
   readonly #setting: Setting;
   readonly #objects: ClusterObjects;
+  readonly #removal: Removal;
+  #handedBack: Promise<void> | undefined;
   #running: { node: NodeAgent; capture: Capture; rights: NodeRights } | undefined;
   #readyCheck: NodeJS.Timeout | undefined;
   #isEnding = false;
 
   constructor(setting: Setting) {
-    const { api, node, files } = setting;
+    const { api, node, namespace: system, files } = setting;
     this.config = setting.config;
     this.#setting = setting;
-    this.#objects = new ClusterObjects(api, node, files, (kind) =>
-      kind === "services" ? this.#running?.node.updateSoon() : this.#running?.node.update(),
-    );
+    // `beforeLeave` waits for the outcome.
+    this.#removal = new Removal(api, system, () => void this.#handBack()?.catch(() => {}));
+    this.#objects = new ClusterObjects({
+      api,
+      node,
+      system,
+      files,
+      onChange: (kind) =>
+        kind === "services" ? this.#running?.node.updateSoon() : this.#running?.node.update(),
+      onMap: (map) => this.#removal.notice(map),
+    });
   }
 
   async start(agent: Agent): Promise<void> {
@@ -127,17 +137,24 @@ class KubernetesNode implements Platform<Agent> {
     this.#isEnding = true;
     if (this.#running === undefined) return;
     const { node, capture } = this.#running;
-    const { api, namespace, files } = this.#setting;
-    if (await isBeingRemoved(api, namespace)) {
-      // First pods accept plaintext, then their callers send it, and only then are their instances withdrawn.
+    await this.#removal.check();
+    if (this.#removal.hasBegun) return await this.#handBack();
+    this.#removal.stop();
+    await node.stop();
+    await Promise.all([capture.drain(), this.#setting.files.flush()]);
+  }
+
+  /** First pods accept plaintext, then their callers send it, and only then may their instances be withdrawn. */
+  #handBack(): Promise<void> | undefined {
+    if (this.#running === undefined) return undefined;
+    const { node, capture } = this.#running;
+    this.#handedBack ??= (async () => {
       node.unguard();
       await sleep(REMOVAL_STEP_MS);
       await node.stop();
       await Promise.all([capture.clear(), sleep(REMOVAL_STEP_MS)]);
-    } else {
-      await node.stop();
-      await Promise.all([capture.drain(), files.flush()]);
-    }
+    })();
+    return this.#handedBack;
   }
 
   async stop(): Promise<void> {
@@ -145,6 +162,7 @@ class KubernetesNode implements Platform<Agent> {
     this.#isEnding = true;
     clearInterval(this.#readyCheck);
     this.#objects.stop();
+    this.#removal.stop();
     this.#running?.rights.stop();
     await this.#running?.node.stop();
     await this.#running?.capture.close();

@@ -1,9 +1,13 @@
 /** What no node's agent can report: nodes without one, and policies of network plugins that mesh calls evade. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Concern } from "../../observe/report.ts";
-import { hasStatus, type KubernetesApi, type Selectors } from "../../transport/kubernetes/api.ts";
+import type { KubernetesApi, Selectors } from "../../transport/kubernetes/api.ts";
+import { configMapsIn, isAdmitted, ONLY_ADMISSIONS, readAdmissions } from "./admission.ts";
+import { listForeignPolicies, needed } from "./foreign-policies.ts";
+import { AGENT_PODS, type DataObject } from "./installation.ts";
 import {
   evadedPolicies,
+  keptOut,
   platformTrouble,
   type Trouble,
   TroubleLog,
@@ -19,18 +23,6 @@ import {
 } from "./objects.ts";
 
 const ROUND_MS = 20_000;
-const AGENTS = {
-  labelSelector: "app.kubernetes.io/name=grapevine,app.kubernetes.io/component=agent",
-};
-const FOREIGN_POLICIES = {
-  CiliumNetworkPolicy: "cilium.io/v2/ciliumnetworkpolicies",
-  CiliumClusterwideNetworkPolicy: "cilium.io/v2/ciliumclusterwidenetworkpolicies",
-  "Calico's NetworkPolicy": "crd.projectcalico.org/v1/networkpolicies",
-  "Calico's GlobalNetworkPolicy": "crd.projectcalico.org/v1/globalnetworkpolicies",
-  AdminNetworkPolicy: "policy.networking.k8s.io/v1alpha1/adminnetworkpolicies",
-  BaselineAdminNetworkPolicy: "policy.networking.k8s.io/v1alpha1/baselineadminnetworkpolicies",
-  ClusterNetworkPolicy: "policy.networking.k8s.io/v1alpha2/clusternetworkpolicies",
-};
 
 /** Looks until the signal aborts. `system` is the namespace of the agents. The result gives the current concerns. */
 export function watchClusterConcerns(
@@ -69,17 +61,17 @@ async function findTroubles(
   const named = ({ metadata: { name, namespace } }: KubernetesObject): KubernetesObject => ({
     metadata: namespace === undefined ? { name } : { name, namespace },
   });
-  const namespaces = await list<Namespace>("/api/v1/namespaces", ENROLLED);
-  if (namespaces.length === 0) return [];
-  const troubles: Trouble[] = [];
-  for (const [kind, path] of Object.entries(FOREIGN_POLICIES)) {
-    const policies = await list(`/apis/${path}`, {}, named).catch((error: unknown) => {
-      if (hasStatus(error, 404)) return [];
-      throw error;
-    });
-    troubles.push(...evadedPolicies(kind, policies, namespaces));
-  }
-  const agents = await list<Pod>(`/api/v1/namespaces/${system}/pods`, AGENTS);
+  const [map] = await list<DataObject>(configMapsIn(system), ONLY_ADMISSIONS);
+  const admissions = readAdmissions(map) ?? new Set();
+  const labelled = await list<Namespace>("/api/v1/namespaces", ENROLLED);
+  if (labelled.length === 0) return [];
+  const policies = await listForeignPolicies(api, signal);
+  const troubles = labelled.flatMap((each) => {
+    const describe = isAdmitted(each, admissions) ? evadedPolicies : keptOut;
+    return describe(each.metadata.name, needed(policies, each));
+  });
+  const namespaces = labelled.filter((each) => isAdmitted(each, admissions));
+  const agents = await list<Pod>(`/api/v1/namespaces/${system}/pods`, AGENT_PODS);
   const isUp = ({ status }: Pod) =>
     status?.conditions?.some((each) => each.type === "ContainersReady" && each.status === "True");
   const served = new Set(agents.filter(isUp).map(({ spec }) => spec.nodeName));

@@ -9,6 +9,9 @@ import type { KubernetesObject, Labels } from "./objects.ts";
 export const TOKEN_METHOD = "kubernetes";
 export const TOKEN_AUDIENCE = "grapevine";
 export const AGENT_ACCOUNT = "grapevine-agent";
+export const AGENT_PODS = {
+  labelSelector: "app.kubernetes.io/name=grapevine,app.kubernetes.io/component=agent",
+} as const;
 /** A kubelet cannot set labels with this prefix, so a stolen node cannot make itself read Secrets. */
 const GATEWAY_LABEL = "node-restriction.kubernetes.io/grapevine-gateway";
 export const TRUST_MAP = "grapevine-trust";

@@ -1,5 +1,5 @@
 /** `grapevine kubernetes uninstall`: the chart's hook before a release is deleted. */
-import { removeAgents } from "../../agent/kubernetes/node/removal.ts";
+import { removeAgents } from "../../agent/kubernetes/uninstall.ts";
 import { KubernetesApi } from "../../transport/kubernetes/api.ts";
 import { inCluster } from "../../transport/kubernetes/server.ts";
 import type { Command } from "../command.ts";
@@ -9,14 +9,22 @@ export const command: Command = {
   path: ["kubernetes", "uninstall"],
   summary: "remove the agents from a cluster; `helm uninstall` runs it",
   details:
-    "It runs in a pod. It deletes the DaemonSet grapevine-agent, and returns once all agents " +
-    "have removed their rules and ended. Calls then go through kube-proxy, in plaintext.",
+    "It runs in a pod. It waits until Kubernetes counts all healthy pods as ready, deletes the " +
+    "DaemonSet grapevine-agent, and waits until all agents have removed their rules and ended. " +
+    "Each wait lasts two minutes at most. Calls then go through kube-proxy, in plaintext.",
   positionals: [{ name: "NAMESPACE", required: true }],
   flags: [],
   examples: ["grapevine kubernetes uninstall grapevine-system"],
   async run(call) {
     const api = new KubernetesApi(inCluster(call.terminal.env));
-    await removeAgents(api, call.positionals[0] ?? "").finally(() => api.close());
-    return print(call, { removed: true }, () => "all agents have ended\n");
+    const say = (text: string) => call.terminal.err(`${text}\n`);
+    const nodes = await removeAgents(api, call.positionals[0] ?? "", { say }).finally(() =>
+      api.close(),
+    );
+    return print(call, { removed: true, silentNodes: nodes }, () =>
+      nodes.length === 0
+        ? "all agents have ended\n"
+        : `the agents of ${nodes.join(", ")} have not ended, so pods there may keep their rules; restart these pods\n`,
+    );
   },
 };

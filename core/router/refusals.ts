@@ -62,12 +62,15 @@ function misfit(
   if (meant.length > 0 && !meant.some((target) => target.instance.ports.includes(port))) {
     const ports = [...new Set(meant.flatMap((target) => target.instance.ports))];
     const offered = listed(ports.sort((a, b) => a - b).map(String)) || "none";
+    // A declared port exists, even while only the instances for the other ports do.
+    const isDeclared = named === undefined && state.view.declaredPorts?.includes(port) === true;
     return new GrapevineError(
-      "unknown_service",
+      isDeclared ? "no_instance" : "unknown_service",
       `${key} does not offer port ${port}; it offers ${offered}`,
     );
   }
-  if (!speaks) {
+  // Without instances, the service's protocol is that of any one of its ports.
+  if (!speaks && meant.length > 0) {
     const remedy =
       "dial it with CONNECT or `grapevine forward`, or register it with --protocol http";
     return new GrapevineError("unsupported", `${key} is registered as tcp: ${remedy}`);

@@ -29,6 +29,7 @@ kind: Role
 metadata: { name: grapevine-agent, namespace: grapevine-system }
 rules:
   - { apiGroups: [""], resources: [configmaps], resourceNames: [grapevine-trust], verbs: [get] }
+  - { apiGroups: [""], resources: [configmaps], resourceNames: [grapevine-namespaces], verbs: [list, watch] }
   - { apiGroups: [apps], resources: [daemonsets], resourceNames: [grapevine-agent], verbs: [get] }
 ---
 # Source: grapevine/templates/agent.yaml
@@ -128,6 +129,12 @@ kind: ServiceAccount
 metadata: { name: grapevine-bridge, namespace: grapevine-system }
 ---
 # Source: grapevine/templates/bridge.yaml
+# The bridges list here the namespaces that they have admitted.
+apiVersion: v1
+kind: ConfigMap
+metadata: { name: grapevine-namespaces, namespace: grapevine-system }
+---
+# Source: grapevine/templates/bridge.yaml
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: { name: grapevine-bridge }
@@ -142,8 +149,8 @@ rules:
   - apiGroups: [gateway.networking.k8s.io, gateway.networking.x-k8s.io, grapevine.dev]
     resources: ["*/status"]
     verbs: [patch]
-  # The verdict names the policies that calls through the mesh would evade.
-  - apiGroups: [cilium.io, crd.projectcalico.org, policy.networking.k8s.io]
+  # Calls through the mesh would evade these policies.
+  - apiGroups: [cilium.io, crd.projectcalico.org, crd.antrea.io, policy.networking.k8s.io]
     resources:
       - ciliumnetworkpolicies
       - ciliumclusterwidenetworkpolicies
@@ -172,7 +179,10 @@ rules:
     resources: [secrets]
     resourceNames: [grapevine-authority, grapevine-bridges]
     verbs: [get, patch, update]
-  - { apiGroups: [""], resources: [configmaps], resourceNames: [grapevine-trust], verbs: [get, patch, update] }
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [grapevine-trust, grapevine-namespaces]
+    verbs: [get, patch, update]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [grapevine-bridge]

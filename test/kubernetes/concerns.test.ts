@@ -1,9 +1,9 @@
 /** What the bridges find that no node's agent can. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { until } from "./lab.ts";
-import { ensureMesh, findings, rolledOut, SYSTEM } from "./mesh.ts";
+import { ensureMesh, findings, grapevine, rolledOut, SYSTEM } from "./mesh.ts";
 import { east, HAS_NO_LAB, IS_LONG } from "./shared-lab.ts";
-import { allReady, object, pod } from "./workloads.ts";
+import { allReady, answers, curl, ECHO_CONTAINER, echoService, object, pod } from "./workloads.ts";
 
 const KIND = "ciliumnetworkpolicies.cilium.io";
 const titled = (title: string) => async () =>
@@ -15,11 +15,13 @@ describe.skipIf(HAS_NO_LAB || !IS_LONG)("the verdict", () => {
     await east.apply([object("v1", "Namespace", "watched"), ...pod("watched/web", "n2")]);
     await east.kubectl("label", "namespace", "watched", "grapevine.dev/mesh=enabled");
     await allReady(east, "watched");
+    await until(async () => (await grapevine(east, "n2", "capture list")).includes("watched/web"));
   });
   afterAll(() =>
     east.kubectl(
       "delete",
       "namespace/watched",
+      "namespace/walled",
       `crd/${KIND}`,
       "--wait=false",
       "--ignore-not-found",
@@ -49,6 +51,29 @@ describe.skipIf(HAS_NO_LAB || !IS_LONG)("the verdict", () => {
       "watched",
       "grapevine.dev/plugin-policies=replaced",
     );
+    await until(async () => (await finding()) === false);
+  });
+
+  it("names a namespace that such a policy keeps out, until it consents", async () => {
+    const allow = [{ from: ["walled/web"] }];
+    await east.apply([
+      object("v1", "Namespace", "walled"),
+      object("cilium.io/v2", "CiliumNetworkPolicy", "walled/wall"),
+      object("grapevine.dev/v1", "AccessPolicy", "walled/all", { spec: { allow } }),
+      echoService("walled/reviews", "reviews"),
+      ...pod("walled/reviews", "n2", { container: ECHO_CONTAINER }),
+      ...pod("walled/web", "n1"),
+    ]);
+    await east.kubectl("label", "namespace", "walled", "grapevine.dev/mesh=enabled");
+    await allReady(east, "walled");
+    const finding = titled("The namespace walled is kept out of the mesh");
+    await until(finding);
+    expect(await curl(east, "walled/web", "reviews")).toBe("reviews plaintext");
+    expect(await grapevine(east, "n1", "capture list")).not.toContain("walled/");
+    const status = () => east.kubectl("-n", "walled", "get", "accesspolicy/all", "-o", "yaml");
+    await until(async () => (await status()).includes("plugin-policies=replaced"));
+    await east.kubectl("label", "namespace", "walled", "grapevine.dev/plugin-policies=replaced");
+    await answers(east, "walled/web", "reviews", /sa\/web$/);
     await until(async () => (await finding()) === false);
   });
 

@@ -1,8 +1,10 @@
 /** No call fails while the mesh or the cluster changes. The service has one replica and is guarded, and clients never retry. */
+import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { MANIFEST_FILE } from "../../packaging/kubernetes/manifest.ts";
 import { TOOLS_IMAGE } from "./images.ts";
-import { type Host, until } from "./lab.ts";
+import { AGENT_IMAGE, type Host, until } from "./lab.ts";
 import { agentPods, CHART, ensureMesh, findings, rolledOut, SYSTEM } from "./mesh.ts";
 import { east, HAS_NO_LAB, IS_LONG, lab } from "./shared-lab.ts";
 import {
@@ -47,6 +49,34 @@ async function agentProcess(node: string): Promise<string> {
   return (await lab.run("lab", ["sh", "-c", script])).trim();
 }
 
+async function whenGuarded(): Promise<void> {
+  await answers(east, WEB, "reviews", /sa\/web$/);
+  await until(async () => {
+    const address = await east.kubectl(
+      "-n",
+      "life",
+      "get",
+      "pods",
+      "-l",
+      "app=reviews",
+      "-o=jsonpath={..podIP}",
+    );
+    return (await lab.run("n2", ["nft", "list", "table", "inet", "grapevine_guard"])).includes(
+      `${address} . 9080`,
+    );
+  });
+}
+
+async function expectNoRules(): Promise<void> {
+  expect(await curl(east, WEB, "reviews")).toMatch(/plaintext$/);
+  for (const node of east.nodes) {
+    expect(await inPodsOf(node, "nft list tables")).toBe("");
+    expect(await lab.run(node, ["nft", "list", "tables"])).not.toContain("grapevine");
+  }
+}
+
+const uninstall = () => east.helm("uninstall", "grapevine", "-n", SYSTEM, "--wait");
+
 describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
   const NONE = { failures: [], plaintext: 0 };
 
@@ -69,21 +99,7 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
       ...pod(WEB, "n1"),
     ]);
     await allReady(east, "life");
-    await answers(east, WEB, "reviews", /sa\/web$/);
-    await until(async () => {
-      const address = await east.kubectl(
-        "-n",
-        "life",
-        "get",
-        "pods",
-        "-l",
-        "app=reviews",
-        "-o=jsonpath={..podIP}",
-      );
-      return (await lab.run("n2", ["nft", "list", "table", "inet", "grapevine_guard"])).includes(
-        `${address} . 9080`,
-      );
-    });
+    await whenGuarded();
   });
   afterAll(() => east.kubectl("delete", "namespace", "life", "--wait=false"));
 
@@ -111,16 +127,53 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
 
   it("through `helm uninstall`, which leaves no rules behind", async () => {
     await rolledOut(east);
-    const uninstall = () => east.helm("uninstall", "grapevine", "-n", SYSTEM, "--wait");
     expect((await duringCalls("uninstall", uninstall)).failures).toEqual([]);
-    expect(await curl(east, WEB, "reviews")).toMatch(/plaintext$/);
-    for (const node of east.nodes) {
-      expect(await inPodsOf(node, "nft list tables")).toBe("");
-      expect(await lab.run(node, ["nft", "list", "tables"])).not.toContain("grapevine");
-    }
+    await expectNoRules();
   });
 
-  // It comes last, because kube-proxy may lack the endpoints of healthy pods for a while afterwards.
+  describe.runIf(IS_LONG)("with the plain manifest", () => {
+    const manifest = readFileSync(MANIFEST_FILE, "utf8").replaceAll(
+      /image: ".*"/g,
+      `image: ${AGENT_IMAGE}`,
+    );
+    const remove = () =>
+      lab.run("lab", ["kubectl", "delete", "--ignore-not-found", "-f", "-"], { input: manifest });
+
+    beforeEach(async () => {
+      if ((await east.helm("list", "-n", SYSTEM, "--short")) !== "") await uninstall();
+      await east.kubectl("apply", "-f", `${CHART}/crds`);
+      await east.apply(manifest);
+      await rolledOut(east);
+      await whenGuarded();
+    });
+    afterEach(remove);
+
+    it("through an upgrade that changes the agents' user, and `kubectl delete`", async () => {
+      const upgrade = async (user: string) => {
+        await east.apply(manifest.replaceAll("47946", user));
+        await rolledOut(east);
+        const restarts = await east.kubectl(
+          "-n",
+          SYSTEM,
+          "get",
+          "pods",
+          "-o=jsonpath={..restartCount}",
+        );
+        expect(restarts).toMatch(/^[0 ]+$/);
+      };
+      const thereAndBack = () => upgrade("47947").then(() => upgrade("47946"));
+      expect(await duringCalls("another user", thereAndBack)).toEqual(NONE);
+      expect((await duringCalls("kubectl delete", remove)).failures).toEqual([]);
+      await expectNoRules();
+    });
+
+    it("through the deletion of the mesh's namespace", async () => {
+      const change = () => east.kubectl("delete", "namespace", SYSTEM);
+      expect((await duringCalls("namespace deleted", change)).failures).toEqual([]);
+      await expectNoRules();
+    });
+  });
+
   it("without the API server, also after a crash of the caller's agent", async () => {
     await ensureMesh(east);
     await answers(east, WEB, "reviews", /sa\/web$/);
@@ -152,13 +205,24 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
     await until(async () =>
       (await titles()).includes("Pods started before the agent when n1 rebooted"),
     );
-    if (OUTAGE_MS === 0) return;
-    const outage = async () => {
-      await east.stopApiServer();
-      await delay(OUTAGE_MS);
-      await east.startApiServer();
-      await rolledOut(east);
-    };
-    expect(await duringCalls("outage", outage, Math.floor(OUTAGE_MS / 10_000))).toEqual(NONE);
   });
+
+  it.runIf(OUTAGE_MS > 0)(
+    "through a long outage of the API server, and `helm uninstall` right after it",
+    async () => {
+      await ensureMesh(east);
+      await whenGuarded();
+      let plaintext: number | undefined;
+      const outage = async () => {
+        await east.stopApiServer();
+        await delay(OUTAGE_MS);
+        await east.startApiServer();
+        plaintext = JSON.parse(await until(() => east.exec(WEB, "cat /tmp/tally"))).plaintext;
+        await uninstall();
+      };
+      const { failures } = await duringCalls("outage", outage, Math.floor(OUTAGE_MS / 10_000));
+      expect({ failures, plaintext }).toEqual(NONE);
+      await expectNoRules();
+    },
+  );
 });

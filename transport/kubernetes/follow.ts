@@ -92,9 +92,11 @@ class Follower<Item extends Watched> {
   }
 
   #onFailure(error: Error): void {
+    // Only a list tries the other versions of the kind.
+    const isRetired = hasStatus(error, 404) && this.#version !== undefined;
     // 410: the version is too old. 504: it is too new, as after a restore of the cluster's store.
     if (hasStatus(error, 404, 410, 504)) this.#version = undefined;
-    if (hasStatus(error, 410)) return;
+    if (hasStatus(error, 410) || (isRetired && this.#paths.length > 1)) return;
     const { onAbsent } = this.#options;
     const isAbsent = hasStatus(error, 404) && onAbsent !== undefined;
     this.#report(isAbsent ? "" : error.message);

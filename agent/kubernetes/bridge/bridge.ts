@@ -1,11 +1,13 @@
-/** The jobs of a running bridge. Both bridges certify nodes; the holder of the Lease does the rest. */
+/** The jobs of a running bridge. Both bridges admit namespaces and certify nodes; the holder of the Lease does the rest. */
 import type { Logger } from "pino";
 import type { Credentials } from "../../../membership/trust/credentials.ts";
 import type { TrustLoop } from "../../../membership/trust/trust-loop.ts";
 import type { KubernetesApi } from "../../../transport/kubernetes/api.ts";
-import { AGENT_ACCOUNT } from "../installation.ts";
-import { isEnrolled, type Pod, type Service } from "../objects.ts";
+import { configMapsIn, isAdmitted, ONLY_ADMISSIONS, readAdmissions } from "../admission.ts";
+import { AGENT_ACCOUNT, type DataObject } from "../installation.ts";
+import type { Pod, Service } from "../objects.ts";
 import { Reconciler } from "../reconciler.ts";
+import { admitNamespaces } from "./admitter.ts";
 import { type ClusterObject, ClusterObjects } from "./cluster-objects.ts";
 import { GatewayPorts } from "./gateway-ports.ts";
 import { type BridgeIdentity, limitsOf } from "./identity.ts";
@@ -41,6 +43,7 @@ export class Bridge {
   readonly #lease: Lease;
   /** By what they do, in words that complete "cannot ...". */
   readonly #jobs = new Map<string, Reconciler>();
+  #admissions: ReadonlySet<string> | undefined;
   #unsubscribe = () => {};
   readonly #timers: NodeJS.Timeout[] = [];
 
@@ -50,7 +53,11 @@ export class Bridge {
     this.#watches = new Watches(api, logger);
     this.#lease = new Lease(api, settings.namespace, settings.name);
     const untaint = this.#followNodes();
-    this.#objects = new ClusterObjects(this.#watches, settings.readsSecrets, () => publish());
+    const admit = this.#followAdmissions(() => publish());
+    this.#objects = new ClusterObjects(this.#watches, settings.readsSecrets, (kind) => {
+      if (kind === "Namespace") admit();
+      publish();
+    });
     const publish = this.#startPublishing();
     const limits = () => limitsOf(credentials);
     loop.addAttestor(tokenAttestor({ ...options, limits, known: () => this.#known() }));
@@ -114,9 +121,11 @@ export class Bridge {
       const snapshot = this.#objects.snapshot();
       // A bridge starts without policies, and would take the objects of others for new ones.
       isInformed ||= !mesh.replica.isCatchingUp;
-      if (snapshot === undefined || !this.#lease.isHeld || !isInformed) return;
+      const admissions = this.#admissions;
+      if (snapshot === undefined || admissions === undefined || !this.#lease.isHeld || !isInformed)
+        return;
       const addressOf = (gateway: ClusterObject) => publisher.addressOf(gateway);
-      const selected = select(snapshot, { ...settings, addressOf, nowMs: Date.now() });
+      const selected = select(snapshot, { ...settings, admissions, addressOf, nowMs: Date.now() });
       outcomes = await publisher.publish(selected, new Set(snapshot.keys()));
       report();
     });
@@ -125,9 +134,31 @@ export class Bridge {
   }
 
   #known() {
-    const namespaces = this.#objects.of("Namespace")?.filter(isEnrolled);
+    const admissions = this.#admissions;
+    if (admissions === undefined) return undefined;
+    const namespaces = this.#objects
+      .of("Namespace")
+      ?.filter((each) => isAdmitted(each, admissions));
     const services = this.#objects.of("Service") as readonly Service[] | undefined;
     return namespaces && services && { namespaces, services };
+  }
+
+  #followAdmissions(onChange: () => void): () => void {
+    const { api, settings } = this.#options;
+    const admit = this.#job("admit namespaces", () =>
+      admitNamespaces(api, settings.namespace, this.#admissions),
+    );
+    this.#watches.add<DataObject>(configMapsIn(settings.namespace), {
+      ...ONLY_ADMISSIONS,
+      onChange: ([map]) => {
+        this.#admissions = readAdmissions(map) ?? this.#admissions;
+        admit();
+        onChange();
+      },
+    });
+    // The policies that keep a namespace out are not watched.
+    this.#every(MAINTENANCE_MS, admit);
+    return admit;
   }
 
   #followNodes(): () => void {

@@ -36,7 +36,7 @@ export class ClusterObjects {
   readonly #byKind = new Map<string, readonly ClusterObject[]>();
   readonly #awaited = new Set<string>();
 
-  constructor(watches: Watches, readsSecrets: boolean, onChange: () => void) {
+  constructor(watches: Watches, readsSecrets: boolean, onChange: (kind: string) => void) {
     for (const [kind, versions] of Object.entries(ALL_VERSIONS)) {
       if (kind === "Secret" && !readsSecrets) {
         this.#byKind.set(kind, []);
@@ -47,7 +47,7 @@ export class ClusterObjects {
         if (items === undefined) this.#byKind.delete(kind);
         else this.#byKind.set(kind, items);
         this.#awaited.delete(kind);
-        onChange();
+        onChange(kind);
       };
       const paths = versions.map((version) => collectionOf(version, kind));
       const trim = (item: ClusterObject) => trimmed(item, kind);

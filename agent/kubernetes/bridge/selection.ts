@@ -11,6 +11,8 @@ import { parentService, ROUTE_KINDS } from "../../../policies/routes/route.ts";
 import type { ParentRef } from "../../../policies/routes/specs.ts";
 import { checkObject } from "../../policies/policy-file.ts";
 import { describeProblem, pathText } from "../../policies/problems.ts";
+import { isAdmitted } from "../admission.ts";
+import { CONSENT } from "../foreign-policies.ts";
 import { isEnrolled, keyOf, MESH_LABEL, type Service } from "../objects.ts";
 import type { ClusterObject, Fields, Snapshot } from "./cluster-objects.ts";
 
@@ -43,6 +45,7 @@ export interface Selected {
 
 export interface SelectionOptions {
   readonly cluster: string;
+  readonly admissions: ReadonlySet<string>;
   readonly readsSecrets: boolean;
   readonly gatewayAddresses: readonly string[];
   /** The address at which the mesh serves the Gateway now. */
@@ -74,6 +77,7 @@ export function select(snapshot: Snapshot, options: SelectionOptions): readonly 
 class Selection {
   readonly #options: SelectionOptions;
   readonly #enrolled: ReadonlySet<string | undefined>;
+  readonly #labelled: ReadonlySet<string | undefined>;
   /** The titles of Grapevine's GatewayClasses, of their Gateways, and of the ListenerSets of those. */
   readonly #served = new Set<string>();
   readonly #addresses: ReadonlyMap<ClusterObject, string>;
@@ -86,7 +90,9 @@ class Selection {
       return served;
     };
     this.#options = options;
-    const namespaces = all("Namespace").filter(isEnrolled);
+    const labelled = all("Namespace").filter(isEnrolled);
+    const namespaces = labelled.filter((each) => isAdmitted(each, options.admissions));
+    this.#labelled = new Set(labelled.map(({ metadata }) => metadata.name));
     this.#enrolled = new Set(namespaces.map(({ metadata }) => metadata.name));
     serve("GatewayClass", (spec) => spec["controllerName"] === GATEWAY_CONTROLLER);
     const gateways = serve("Gateway", (spec) =>
@@ -99,13 +105,15 @@ class Selection {
 
   of(source: ClusterObject): Selected {
     const { kind, metadata, spec = {} } = source;
-    if (kind === "Namespace") return isEnrolled(source) ? this.#take(source, {}) : { source };
+    if (kind === "Namespace") {
+      return this.#enrolled.has(metadata.name) ? this.#take(source, {}) : { source };
+    }
     const isGateway = ["GatewayClass", "Gateway", "ListenerSet"].includes(kind);
     if (isGateway && !this.#served.has(titleOfSource(source))) return { source };
     if (isRouteKind(kind)) return this.#route(source);
     if (kind !== "GatewayClass" && !this.#enrolled.has(metadata.namespace)) {
       const isMeant = isGateway || isOwnKind(kind) || READ_KEYS.has(kind);
-      return isMeant ? { source, refusal: notEnrolled(source) } : { source };
+      return isMeant ? { source, refusal: this.#notEnrolled(source) } : { source };
     }
     if (kind === "Service") return this.#service(source);
     if (kind === "Gateway") return this.#gateway(source);
@@ -114,6 +122,14 @@ class Selection {
     if (kind !== "Secret") return this.#take(source, { spec });
     const version = `${metadata.uid}.${metadata.resourceVersion}`;
     return this.#take(source, { type: source.type, data: source.data }, version);
+  }
+
+  #notEnrolled({ metadata: { namespace } }: ClusterObject): Problem {
+    const remedy = this.#labelled.has(namespace)
+      ? `while policies of the network plugin may apply to it, it also needs the label ${CONSENT}`
+      : `label it ${MESH_LABEL}=enabled`;
+    const message = `the namespace ${namespace} is not in the mesh; ${remedy}`;
+    return { reason: "NamespaceNotEnrolled", message };
   }
 
   #isServed(ref: ParentRef | undefined, { metadata }: ClusterObject): boolean {
@@ -131,7 +147,7 @@ class Selection {
       return isInMesh || this.#enrolled.has(service.split("/")[0]);
     });
     if (parents.length === 0) return { source };
-    if (!isInMesh) return { source, parents, refusal: notEnrolled(source) };
+    if (!isInMesh) return { source, parents, refusal: this.#notEnrolled(source) };
     const content = { spec: { ...spec, parentRefs: parents } };
     return { ...this.#take(source, content, undefined, JSON.stringify(parents)), parents };
   }
@@ -206,11 +222,6 @@ class Selection {
 
 /** A change of one object must not cost a check of thousands. */
 const checked = new WeakMap<ClusterObject, { variant: string; selected: Selected }>();
-
-function notEnrolled({ metadata }: ClusterObject): Problem {
-  const message = `the namespace ${metadata.namespace} is not in the mesh; label it ${MESH_LABEL}=enabled`;
-  return { reason: "NamespaceNotEnrolled", message };
-}
 
 function askedAddresses({ spec }: ClusterObject): string[] {
   const addresses = (spec?.["addresses"] ?? []) as readonly { readonly value?: string }[];

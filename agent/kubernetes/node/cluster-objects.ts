@@ -2,6 +2,8 @@
 import type { NetworkPolicy } from "../../../policies/network/contract.ts";
 import type { KubernetesApi } from "../../../transport/kubernetes/api.ts";
 import { follow, type Watched } from "../../../transport/kubernetes/follow.ts";
+import { configMapsIn, isAdmitted, ONLY_ADMISSIONS, readAdmissions } from "../admission.ts";
+import type { DataObject } from "../installation.ts";
 import { ENROLLED, type Metadata, type Namespace, type Pod, type Service } from "../objects.ts";
 import type { NodeFiles } from "./node-files.ts";
 import { EXPECTED_ANNOTATION } from "./troubles.ts";
@@ -10,57 +12,94 @@ export interface Objects {
   /** All of this node. */
   readonly pods: readonly Pod[];
   readonly services: readonly Service[];
-  /** The enrolled ones. */
+  /** Those that are labelled and admitted. */
   readonly namespaces: readonly Namespace[];
   readonly networkpolicies: readonly NetworkPolicy[];
 }
-type Kind = keyof Objects;
+type Kind = keyof Objects | "configmaps";
+
+export interface ClusterObjectsOptions {
+  readonly api: KubernetesApi;
+  readonly node: string;
+  /** The agents' namespace. */
+  readonly system: string;
+  readonly files: NodeFiles;
+  readonly onChange: (kind: Kind) => void;
+  /** Receives each version of the ConfigMap with the admissions. */
+  readonly onMap: (map: DataObject | undefined) => void;
+}
 
 export class ClusterObjects {
   readonly #known: Partial<Record<Kind, readonly Watched[]>> = {};
   readonly #problems = new Map<Kind, string>();
   readonly #abort = new AbortController();
+  #admitted: readonly Namespace[] | undefined;
 
-  constructor(api: KubernetesApi, node: string, files: NodeFiles, onChange: (kind: Kind) => void) {
+  constructor({ api, node, system, files, onChange, onMap }: ClusterObjectsOptions) {
+    const learn = (kind: Kind, items: unknown) => {
+      if (!Array.isArray(items)) return;
+      this.#known[kind] = items;
+      if (kind !== "namespaces" && kind !== "configmaps") return;
+      const admissions = readAdmissions(this.#known.configmaps?.[0]);
+      this.#admitted =
+        admissions && this.#known.namespaces?.filter((each) => isAdmitted(each, admissions));
+    };
+    // The copy may be old, so it is used only if there is nothing better.
+    const fallBack = (kind: Kind) => learn(kind, this.#known[kind] ?? files.read(kind));
     const watch = <Item extends Watched>(
       kind: Kind,
-      group: string,
+      path: string,
       trim: (item: Item) => Item,
       selectors = {},
     ) => {
-      void follow<Item>(api, `${group}/${kind}`, {
+      void follow<Item>(api, path, {
         ...selectors,
         trim,
         signal: this.#abort.signal,
         onChange: (items) => {
-          this.#known[kind] = items;
-          files.write(kind, items);
+          if (kind === "configmaps") onMap(items[0]);
+          // An accident to that map must not take all pods out of the mesh.
+          if (kind === "configmaps" && readAdmissions(items[0]) === undefined) fallBack(kind);
+          else {
+            learn(kind, items);
+            files.write(kind, items);
+          }
           onChange(kind);
         },
         onProblem: (problem) => {
           if (problem === "") this.#problems.delete(kind);
           else {
             this.#problems.set(kind, problem);
-            // The copy may be old, so it is used only if there is nothing better.
-            const stored = this.#known[kind] ?? files.read(kind);
-            if (Array.isArray(stored)) this.#known[kind] = stored;
+            fallBack(kind);
           }
           onChange(kind);
         },
       });
     };
-    watch("pods", "/api/v1", trimPod, { fieldSelector: `spec.nodeName=${node}` });
-    watch("services", "/api/v1", trimService);
-    watch<Namespace>("namespaces", "/api/v1", (each) => ({ metadata: trimmed(each) }), ENROLLED);
-    watch<NetworkPolicy>("networkpolicies", "/apis/networking.k8s.io/v1", (each) => {
-      const { name, namespace } = each.metadata;
-      return { metadata: { name, namespace }, spec: each.spec ?? {} };
-    });
+    watch<DataObject>("configmaps", configMapsIn(system), (map) => map, ONLY_ADMISSIONS);
+    watch("pods", "/api/v1/pods", trimPod, { fieldSelector: `spec.nodeName=${node}` });
+    watch("services", "/api/v1/services", trimService);
+    watch<Namespace>(
+      "namespaces",
+      "/api/v1/namespaces",
+      (each) => ({ metadata: trimmed(each) }),
+      ENROLLED,
+    );
+    watch<NetworkPolicy>(
+      "networkpolicies",
+      "/apis/networking.k8s.io/v1/networkpolicies",
+      (each) => {
+        const { name, namespace } = each.metadata;
+        return { metadata: { name, namespace }, spec: each.spec ?? {} };
+      },
+    );
   }
 
   /** Undefined until all kinds are known: without NetworkPolicies, calls would pass that they forbid. */
   get current(): Objects | undefined {
-    return Object.keys(this.#known).length < 4 ? undefined : ({ ...this.#known } as Objects);
+    const { pods, services, networkpolicies } = this.#known;
+    const objects = { pods, services, networkpolicies, namespaces: this.#admitted };
+    return Object.values(objects).includes(undefined) ? undefined : (objects as Objects);
   }
 
   /** Why the objects may be out of date; "" if they are not. */

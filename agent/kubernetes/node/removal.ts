@@ -1,31 +1,78 @@
-/** The removal of the mesh from a cluster begins with that of the agents' DaemonSet. */
+/**
+ * Finds out that the mesh is being removed from the cluster. All agents must learn it at the same time, which a signal
+ * from their kubelets does not achieve, and also if their permissions go first. In doubt, the rules stay, and with them
+ * the protection.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { hasStatus, type KubernetesApi } from "../../../transport/kubernetes/api.ts";
-import type { KubernetesObject } from "../objects.ts";
+import { follow } from "../../../transport/kubernetes/follow.ts";
+import type { DataObject } from "../installation.ts";
+import type { KubernetesObject, Namespace } from "../objects.ts";
+import { daemonSetIn, REMOVAL_ANNOTATION } from "../uninstall.ts";
 
 const ANSWER_MS_MAX = 3_000;
-const POLL_MS = 500;
 
-function daemonSetIn(namespace: string): string {
-  return `/apis/apps/v1/namespaces/${encodeURIComponent(namespace)}/daemonsets/grapevine-agent`;
-}
+export class Removal {
+  readonly #api: KubernetesApi;
+  readonly #system: string;
+  readonly #onBegin: () => void;
+  readonly #stopped = new AbortController();
+  #hasBegun = false;
+  #isMapGone = false;
+  #announced: string | undefined;
 
-/** False if the API server does not say: the rules then stay, and with them the protection. */
-export async function isBeingRemoved(api: KubernetesApi, namespace: string): Promise<boolean> {
-  try {
-    const signal = AbortSignal.timeout(ANSWER_MS_MAX);
-    const found = await api.find<KubernetesObject>(daemonSetIn(namespace), signal);
-    return found === undefined || found.metadata.deletionTimestamp !== undefined;
-  } catch {
-    return false;
+  /** `system`: the agents' namespace. `onBegin` is called at most once. */
+  constructor(api: KubernetesApi, system: string, onBegin: () => void) {
+    this.#api = api;
+    this.#system = system;
+    this.#onBegin = onBegin;
+    void follow<Namespace>(api, "/api/v1/namespaces", {
+      fieldSelector: `metadata.name=${system}`,
+      signal: this.#stopped.signal,
+      // The watches of the other kinds report the same problems.
+      onProblem: () => {},
+      onChange: ([own]) => {
+        if (own?.metadata.deletionTimestamp !== undefined) this.#begin();
+      },
+    });
   }
-}
 
-/** Resolves once all agents have ended. They need their RBAC until then, which Helm would remove first. */
-export async function removeAgents(api: KubernetesApi, namespace: string): Promise<void> {
-  const path = daemonSetIn(namespace);
-  await api.delete(path, { propagationPolicy: "Foreground" }).catch((error: unknown) => {
-    if (!hasStatus(error, 404)) throw error;
-  });
-  while ((await api.find(path)) !== undefined) await sleep(POLL_MS);
+  get hasBegun(): boolean {
+    return this.#hasBegun;
+  }
+
+  /** Takes each version of the chart's ConfigMap. A watch of the DaemonSet would send every agent each step of an upgrade. */
+  notice(map: DataObject | undefined): void {
+    this.#isMapGone = map === undefined;
+    const announced = map?.metadata.annotations?.[REMOVAL_ANNOTATION];
+    if (announced !== undefined && announced !== this.#announced) void this.check();
+    this.#announced = announced;
+  }
+
+  /** Asks the API server. */
+  async check(): Promise<void> {
+    if (this.#hasBegun) return;
+    try {
+      const signal = AbortSignal.timeout(ANSWER_MS_MAX);
+      const found = await this.#api.find<KubernetesObject>(daemonSetIn(this.#system), signal);
+      const { deletionTimestamp, finalizers = [] } = found?.metadata ?? {};
+      const isGoing = deletionTimestamp !== undefined && !finalizers.includes("orphan");
+      if (found === undefined || isGoing) this.#begin();
+    } catch (error) {
+      if (!hasStatus(error, 401, 403)) return;
+      // Open watches outlive the permissions, and show whether the rest of the chart follows these.
+      if (!this.#isMapGone) await sleep(ANSWER_MS_MAX);
+      if (this.#isMapGone) this.#begin();
+    }
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+  }
+
+  #begin(): void {
+    if (this.#hasBegun || this.#stopped.signal.aborted) return;
+    this.#hasBegun = true;
+    this.#onBegin();
+  }
 }

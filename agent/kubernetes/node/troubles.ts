@@ -1,18 +1,11 @@
 /** What a node tells the verdict, in words. Pure. */
 import { listNames } from "../../../observe/format.ts";
 import type { Concern } from "../../../observe/report.ts";
-import {
-  type KubernetesObject,
-  keyOf,
-  type Namespace,
-  type Pod,
-  type Service,
-} from "../objects.ts";
+import { CONSENT, type ForeignPolicy } from "../foreign-policies.ts";
+import { keyOf, type Pod, type Service } from "../objects.ts";
 
 /** With the value "expected", it keeps a pod that is not captured out of the verdict. */
 export const EXPECTED_ANNOTATION = "grapevine.dev/uncaptured";
-/** With the value "replaced", a namespace says that it needs no policies of the network plugin's own kinds. */
-const REPLACED_ANNOTATION = "grapevine.dev/plugin-policies";
 const NAMED_MAX = 5;
 /** Pods start and certificates are renewed well within this. */
 const PATIENCE_MS = 15_000;
@@ -33,7 +26,7 @@ const UNCAPTURED = {
   ],
   unfound: [
     "The agent cannot tell which network namespace it has, so its calls wait or bypass the mesh.",
-    "Set the chart's value netnsDir to the folder in which the container runtime keeps network namespaces",
+    "Set the chart's value agent.netnsDir to the folder in which the container runtime keeps network namespaces",
   ],
   agentless: [
     "No agent is ready on its node. It gets no calls from the mesh, and its own wait or bypass it.",
@@ -50,26 +43,32 @@ export function uncaptured(pod: Pod, why: keyof typeof UNCAPTURED): Trouble[] {
   return [{ rule: "uncaptured", subject, title, reason, remedy, isCritical: false, mayPass }];
 }
 
-/** A policy without a namespace may apply to all. */
-export function evadedPolicies(
-  kind: string,
-  policies: readonly KubernetesObject[],
-  enrolled: readonly Namespace[],
-): Trouble[] {
-  return enrolled.flatMap(({ metadata: { name, annotations } }) => {
-    const own = policies.filter(({ metadata }) => (metadata.namespace ?? name) === name);
-    if (own.length === 0 || annotations?.[REPLACED_ANNOTATION] === "replaced") return [];
-    const names = listNames(
-      own.map(({ metadata }) => metadata.name),
-      NAMED_MAX,
-    );
+/** For a namespace that was in the mesh before the policies came. */
+export function evadedPolicies(namespace: string, policies: readonly ForeignPolicy[]): Trouble[] {
+  return [...Map.groupBy(policies, ({ kind }) => kind)].map(([kind, own]) => {
+    const names = own.map(({ name }) => name);
     const trouble = platformTrouble(
-      `${kind} does not protect the namespace ${name}`,
-      `Calls through the mesh travel between agents, where ${names} cannot see them.`,
-      `Write a NetworkPolicy or an AccessPolicy instead, then: kubectl annotate namespace ${name} ${REPLACED_ANNOTATION}=replaced`,
+      `${kind} does not protect the namespace ${namespace}`,
+      `Calls through the mesh travel between agents, where ${listNames(names, NAMED_MAX)} cannot see them.`,
+      replacing(namespace),
     );
-    return [{ ...trouble, isCritical: true, mayPass: false }];
+    return { ...trouble, isCritical: true, mayPass: false };
   });
+}
+
+export function keptOut(namespace: string, policies: readonly ForeignPolicy[]): Trouble[] {
+  if (policies.length === 0) return [];
+  const titles = policies.map(({ kind, name }) => `${kind} ${name}`);
+  const trouble = platformTrouble(
+    `The namespace ${namespace} is kept out of the mesh`,
+    `Its pods are not captured, because calls through the mesh would evade ${listNames(titles, NAMED_MAX)}.`,
+    replacing(namespace),
+  );
+  return [{ ...trouble, mayPass: false }];
+}
+
+function replacing(namespace: string): string {
+  return `Write a NetworkPolicy or an AccessPolicy instead, then: kubectl label namespace ${namespace} ${CONSENT}`;
 }
 
 export function platformTrouble(title: string, reason: string, remedy: string): Trouble {

@@ -1,10 +1,15 @@
 import { expect, it, vi } from "vitest";
+import { admissionEntries } from "../../../agent/kubernetes/admission.ts";
 import { watchClusterConcerns } from "../../../agent/kubernetes/cluster-concerns.ts";
 import { ApiError, type Listing } from "../../../transport/kubernetes/api.ts";
+import { labelled } from "./sample-objects.ts";
 
 const named = (name: string, namespace?: string) => ({ metadata: { name, namespace } });
 const COLLECTIONS: Readonly<Record<string, readonly object[]>> = {
-  "/api/v1/namespaces": [named("shop"), named("blog")],
+  "/api/v1/namespaces": ["shop", "blog", "new"].map((name) => labelled(name)),
+  "/api/v1/namespaces/system/configmaps": [
+    { data: admissionEntries([labelled("shop"), labelled("blog")]) },
+  ],
   "/api/v1/namespaces/system/pods": [],
   "/api/v1/nodes": [],
   "/apis/cilium.io/v2/ciliumnetworkpolicies": [named("wall", "shop"), named("other", "outside")],
@@ -24,5 +29,6 @@ it("names each enrolled namespace that a policy of a network plugin may apply to
     "CiliumNetworkPolicy does not protect the namespace shop",
     "Calico's GlobalNetworkPolicy does not protect the namespace shop",
     "Calico's GlobalNetworkPolicy does not protect the namespace blog",
+    "The namespace new is kept out of the mesh",
   ]);
 });

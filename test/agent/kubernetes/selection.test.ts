@@ -36,7 +36,7 @@ const BASE = [
   objectOf(
     "Namespace shop",
     {},
-    { metadata: { name: "shop", labels: { "grapevine.dev/mesh": "enabled" } } },
+    { metadata: { name: "shop", uid: "shop", labels: { "grapevine.dev/mesh": "enabled" } } },
   ),
   objectOf("Namespace plain"),
   objectOf("GatewayClass ours", { controllerName: "grapevine.dev/gateway" }),
@@ -48,6 +48,7 @@ function selected(objects: readonly ClusterObject[], options: Partial<SelectionO
     Map.groupBy([...BASE, ...objects], ({ kind }) => kind),
     {
       cluster: "east",
+      admissions: new Set(["shop"]),
       readsSecrets: true,
       gatewayAddresses: [],
       addressOf: () => undefined,
@@ -167,5 +168,13 @@ describe("the status", () => {
     const ancestors = [accepted, missing].map((condition) => ({ conditions: [condition] }));
     const patch = statusPatchOf({ source: objectOf("AccessPolicy shop/web") }, { ancestors }, 0);
     expect(patch?.["conditions"]).toMatchObject([missing]);
+  });
+});
+
+test("a policy says so if its namespace is labelled, but kept out", () => {
+  const policy = objectOf("AccessPolicy shop/all", { allow: [{ from: ["shop/web"] }] });
+  expect(selected([policy], { admissions: new Set() })[0]?.refusal).toEqual({
+    reason: "NamespaceNotEnrolled",
+    message: expect.stringContaining("needs the label grapevine.dev/plugin-policies=replaced"),
   });
 });

@@ -394,6 +394,22 @@ describe("a request that cannot be routed", () => {
     });
   });
 
+  it.each([
+    ["only its TCP instances", [instance("only", "n1", { protocol: "tcp", ports: [7000] })]],
+    ["no instance", []],
+  ])("answers 503 at the HTTP port of a service that has %s left", (_, instances) => {
+    const [key, names] = [web.service, { namespace: "default", name: "web" }];
+    const service = {
+      key,
+      ...names,
+      protocol: "tcp",
+      instances,
+      declaredPorts: [80, 7000],
+    } as const;
+    const mesh = new RouterFixture({ ...meshView(instances), services: new Map([[key, service]]) });
+    expect(refusal(mesh)).toMatchObject({ short: "no_instance", status: 503, executed: "no" });
+  });
+
   it("tells an HTTP client how to use a TCP service", () => {
     const mesh = new RouterFixture(meshView([instance("only", "n1", { protocol: "tcp" })]));
     const error = refusal(mesh);

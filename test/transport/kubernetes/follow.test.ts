@@ -15,11 +15,15 @@ const events =
 const hangs: Step = (response) => response.flushHeaders();
 const eventually = (check: () => void) => vi.waitFor(check, { timeout: 20_000, interval: 10 });
 
-async function following(steps: Step[], options: Partial<FollowOptions<Watched>> = {}) {
+async function following(
+  steps: Step[],
+  options: Partial<FollowOptions<Watched>> = {},
+  paths = [PODS],
+) {
   const server = await scriptedServer(...steps);
   const [seen, problems] = [[] as string[], [] as string[]];
   const stop = new AbortController();
-  const ended = follow<Watched>(server.api, PODS, {
+  const ended = follow<Watched>(server.api, paths, {
     signal: stop.signal,
     onChange: (items) => seen.push(items.map(({ metadata }) => metadata.name).join()),
     onProblem: (problem) => problems.push(problem),
@@ -124,6 +128,14 @@ describe("a followed collection", () => {
     const steps = [page("5", ["a"]), hangs, events(line("ADDED", pod("b", "6")))];
     const { seen } = await following(steps, { watchMs: 400 });
     await eventually(() => expect(seen).toEqual(["a", "a,b"]));
+  });
+
+  test("does not take a kind for absent when one of its versions is retired", async () => {
+    const steps = [page("5", ["a"]), json({}, 404), json({}, 404), page("6", ["a"]), hangs];
+    const onAbsent = vi.fn();
+    const { seen, whenAsked } = await following(steps, { onAbsent }, ["/apis/x/v1", "/apis/x/v2"]);
+    await whenAsked();
+    expect([seen, onAbsent.mock.calls]).toEqual([["a", "a"], []]);
   });
 
   test("waits for a kind that is not installed", async () => {

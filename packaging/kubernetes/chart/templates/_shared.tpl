@@ -39,6 +39,9 @@ securityContext:
 - { name: GRAPEVINE_DNS, value: "off" }
 - { name: GRAPEVINE_VIP, value: "off" }
 {{- range $name, $value := .Values.env }}
+{{- if regexMatch "^GRAPEVINE_(ADMIN|BIND|LINK_BIND|CAPTURE_USER|DATA_THREADS|JOIN|LABEL|KUBERNETES_(TRUST_DOMAIN|AUTHORITY|SECRETS|GATEWAY_ADDRESSES))$" $name }}
+{{- fail (printf "env.%s would be overridden, because the chart sets it; see the other values in values.yaml" $name) }}
+{{- end }}
 - { name: {{ quote $name }}, value: {{ quote $value }} }
 {{- end }}
 {{- end }}

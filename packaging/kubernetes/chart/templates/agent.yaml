@@ -16,6 +16,7 @@ kind: Role
 metadata: { name: grapevine-agent, namespace: {{ .Release.Namespace }} }
 rules:
   - { apiGroups: [""], resources: [configmaps], resourceNames: [grapevine-trust], verbs: [get] }
+  - { apiGroups: [""], resources: [configmaps], resourceNames: [grapevine-namespaces], verbs: [list, watch] }
   - { apiGroups: [apps], resources: [daemonsets], resourceNames: [grapevine-agent], verbs: [get] }
 ---
 {{ include "grapevine.binding" (list . "grapevine-agent" "Role") }}

@@ -19,8 +19,8 @@ rules:
   - apiGroups: [gateway.networking.k8s.io, gateway.networking.x-k8s.io, grapevine.dev]
     resources: ["*/status"]
     verbs: [patch]
-  # The verdict names the policies that calls through the mesh would evade.
-  - apiGroups: [cilium.io, crd.projectcalico.org, policy.networking.k8s.io]
+  # Calls through the mesh would evade these policies.
+  - apiGroups: [cilium.io, crd.projectcalico.org, crd.antrea.io, policy.networking.k8s.io]
     resources:
       - ciliumnetworkpolicies
       - ciliumclusterwidenetworkpolicies
@@ -43,13 +43,21 @@ rules:
     resources: [secrets]
     resourceNames: [grapevine-authority, grapevine-bridges]
     verbs: [get, patch, update]
-  - { apiGroups: [""], resources: [configmaps], resourceNames: [grapevine-trust], verbs: [get, patch, update] }
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [grapevine-trust, grapevine-namespaces]
+    verbs: [get, patch, update]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     resourceNames: [grapevine-bridge]
     verbs: [get, patch, update]
 ---
 {{ include "grapevine.binding" (list . "grapevine-bridge" "Role") }}
+---
+# The bridges list here the namespaces that they have admitted.
+apiVersion: v1
+kind: ConfigMap
+metadata: { name: grapevine-namespaces, namespace: {{ .Release.Namespace }} }
 ---
 apiVersion: apps/v1
 kind: StatefulSet

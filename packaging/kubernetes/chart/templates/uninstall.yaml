@@ -9,8 +9,18 @@ kind: Role
 metadata: { name: grapevine-uninstall, namespace: {{ .Release.Namespace }} }
 rules:
   - { apiGroups: [apps], resources: [daemonsets], resourceNames: [grapevine-agent], verbs: [get, delete] }
+  - { apiGroups: [""], resources: [configmaps], resourceNames: [grapevine-namespaces], verbs: [patch] }
 ---
 {{ include "grapevine.binding" (list . "grapevine-uninstall" "Role") }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata: { name: grapevine-uninstall }
+rules:
+  - { apiGroups: [""], resources: [pods, namespaces], verbs: [list] }
+  - { apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list] }
+---
+{{ include "grapevine.binding" (list . "grapevine-uninstall" "ClusterRole") }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -24,7 +34,8 @@ spec:
       serviceAccountName: grapevine-uninstall
       restartPolicy: OnFailure
       nodeSelector: {{ toJson .Values.bridge.nodeSelector }}
-      tolerations: [{ operator: Exists }]
+      # Not all taints: on a node that is down, it would never run.
+      tolerations: {{ append .Values.bridge.tolerations (dict "key" "grapevine.dev/agent-not-ready" "operator" "Exists") | toJson }}
       {{- include "grapevine.pullSecrets" . | nindent 6 }}
       containers:
         - name: uninstall
