@@ -27,6 +27,8 @@ export interface NamespaceDnsOptions {
   readonly view: () => MeshView;
   /** With the namespace of its workload. */
   readonly kubernetesNames: KubernetesNames | undefined;
+  /** Receives each name that goes on to the namespace's own server. */
+  readonly onForwarded: (name: string) => void;
 }
 
 const DNS_PORT = 53;
@@ -97,6 +99,7 @@ export class NamespaceDns {
     const response = await this.#resolve(question);
     if (response !== undefined)
       return writeResponse(query, asAsked(response, query.question, question), transport);
+    this.#options.onForwarded(question.name);
     return (await forwarder.ask(message, transport)) ?? writeResponse(query, FAILED, transport);
   }
 

@@ -1,6 +1,7 @@
 /** Connects Capture to the parts of an agent. */
 import { GrapevineError } from "../../core/errors.ts";
 import { type ParentLink, parentLink } from "../../transport/capture/parent-link.ts";
+import { Bypasses } from "../capture/bypasses.ts";
 import { Capture } from "../capture/capture.ts";
 import { NameAddresses } from "../capture/name-addresses.ts";
 import { NamespaceDns } from "../capture/namespace-dns.ts";
@@ -34,6 +35,11 @@ export function openCapture({ parts }: { readonly parts: AgentParts }): Capture 
     tell,
     warn: (text) => log.warn(text),
   });
+  const bypasses = new Bypasses();
+  parts.observation.concerns.add(() => bypasses.current(Date.now()));
+  if (config.egress === "deny") {
+    log.warn("--egress deny binds only the proxy; captured programs can still dial any server");
+  }
   const capture = new Capture({
     parent,
     drainTimeoutMs: config.drainTimeoutMs,
@@ -49,6 +55,11 @@ export function openCapture({ parts }: { readonly parts: AgentParts }): Capture 
         addresses,
         view: () => node.view(),
         kubernetesNames,
+        onForwarded: (name) => {
+          // The host's queries include those of the agent itself.
+          if (workload === undefined) return;
+          bypasses.notice(workload, name, node.routing.externalHosts.all, Date.now());
+        },
       }).open(resolvers);
     },
     onState: ({ name, workload, state, problem }) => {

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import {
   ContainerHost,
+  IMAGE,
   lacksContainers,
   type Started,
   type StartedAgent,
@@ -142,7 +143,7 @@ spec:
     await host.run("podman rm -f plain asker");
   });
 
-  once("reaches an XBackend by its name in the mesh", async () => {
+  once("reaches an XBackend by its name in the mesh, and reports calls past it", async () => {
     await host.run("ip address add 10.200.0.9/32 dev lo");
     await host.start(echoCommand(host, "outside"), /^\d+\n/);
     await apply(
@@ -154,6 +155,16 @@ spec: { type: ExternalHostname, externalHostname: { hostname: outside.example },
 `,
     );
     await calls("cart", "payments.shop.mesh", /^outside to /);
+    expect((await host.attempt("grapevine status")).text).not.toContain("past the mesh");
+    expect(await inside("cart", `${CURL} outside.example:8080`)).toBe("outside to nobody");
+    await host.until("grapevine status", /shop\/cart calls outside.example past the mesh/);
+  });
+
+  once("captures the very first lookup of a container that joins a captured network", async () => {
+    const flags = `--rm --network container:cart ${host.volumes}`;
+    expect(await host.run(`podman run ${flags} ${IMAGE} ${CURL} web.shop.mesh`)).toBe(
+      "web to shop/sa/cart",
+    );
   });
 
   once("refuses plaintext to a service with an AccessPolicy", async () => {
