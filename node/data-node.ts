@@ -219,6 +219,7 @@ export class DataNode<Instance extends LocalInstance> {
   /** Enforces the NetworkPolicy objects of this node's cluster from now on. */
   setNetwork(state: NetworkState): void {
     this.network.update(state);
+    this.access.setPods(state.pods);
     this.gate.connections.reconsider(this.inboundPolicies);
   }
 

@@ -41,7 +41,8 @@ function activeDrills({ drills, at }: Facts): readonly Drill[] {
   return drills.filter(({ since, until }) => since <= at && at < until);
 }
 
-function remedyOf({ name }: Drill): string {
+function remedyOf({ name, ending }: Drill): string {
+  if (ending !== undefined) return `To end it now: ${ending}`;
   const [namespace, fault] = name.split("/");
   return `To end it now: grapevine policy delete fault/${fault} --namespace ${namespace}`;
 }

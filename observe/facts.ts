@@ -22,6 +22,8 @@ export interface Drill {
   readonly effect: string;
   readonly since: number;
   readonly until: number;
+  /** The command that ends it, if that is not `grapevine policy delete`. */
+  readonly ending?: string;
 }
 
 /** A change of a policy that came into force lately. */

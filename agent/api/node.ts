@@ -164,6 +164,8 @@ export interface LocalNode {
   readonly identity: Pick<IdentityAdministration, "request" | "export" | "install">;
   readonly workloads: WorkloadAccounts;
   capture(): CaptureReport;
+  /** Set if callers here may write names as in Kubernetes. */
+  readonly kubernetesNames?: KubernetesNames | undefined;
   /** Who has called the services of a namespace, on all agents. */
   readonly callers: Pick<CallerSearch, "list">;
   readonly profiles: Pick<ProfileSearch, "collect">;

@@ -1,4 +1,6 @@
 /** Routes of the local API for policies. */
+import { kubernetesTarget } from "../../core/dns/kubernetes-names.ts";
+import { isMeshHost, meshHostOf } from "../../core/names.ts";
 import type { PolicyObject } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import type { PolicyChange } from "../policies/administration.ts";
@@ -135,11 +137,23 @@ function explain({ node, body }: ApiCall): Reply {
   if (!isPairs) fields.problem("headers", "must be an object with string values");
   throwProblems(fields);
   const headers = given as Readonly<Record<string, string>>;
-  const request = { host: host ?? "", path, method, headers };
+  const request = { host: asMeshHost(host ?? "", from, node), path, method, headers };
   return {
     status: 200,
     body: node.policies.preview(from === undefined ? request : { ...request, from }),
   };
+}
+
+function asMeshHost(authority: string, from: string | undefined, node: ApiCall["node"]): string {
+  const { kubernetesNames: names } = node;
+  const [, host = "", port = ""] = /^(.*?)(:\d+)?$/s.exec(authority) ?? [];
+  if (names === undefined || isMeshHost(host)) return authority;
+  const target = kubernetesTarget(
+    host,
+    { ...names, namespace: from ?? names.namespace },
+    node.view(),
+  );
+  return target === undefined ? authority : meshHostOf(target) + port;
 }
 
 async function remove({ node, query, body }: ApiCall): Promise<Reply> {

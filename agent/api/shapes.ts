@@ -7,7 +7,7 @@ import { actorTypeOf } from "../../core/actors/definition.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { Millis } from "../../core/types.ts";
 import type { InstanceView, MemberView, ServiceView } from "../../core/view.ts";
-import { portsOf } from "../../core/view.ts";
+import { portsOf, protocolAt } from "../../core/view.ts";
 import { Standings } from "../../observe/standing.ts";
 import { describeTarget } from "../registrations/registration.ts";
 import type { RegisteredInstance } from "../registrations/row.ts";
@@ -64,6 +64,8 @@ export interface ServiceShape {
   readonly name: string;
   readonly protocol: ServiceView["protocol"];
   readonly ports: readonly number[];
+  /** One for each of `ports`; present only if they differ. */
+  readonly protocols?: readonly ServiceView["protocol"][];
   /** Its address on this host; null with `--vip off`. */
   readonly virtualAddress: string | null;
   readonly instances: readonly InstanceShape[];
@@ -140,12 +142,14 @@ export function servicesShape(node: LocalNode): ServiceShape[] {
 
 export function serviceShape(service: ServiceView, node: LocalNode): ServiceShape {
   const { namespace, name, protocol, instances } = service;
-  const ports = portsOf(service);
+  const ports = [...portsOf(service)].sort((left, right) => left - right);
+  const protocols = ports.map((port) => protocolAt(service, port) ?? protocol);
   return {
     namespace,
     name,
     protocol,
-    ports: [...ports].sort((left, right) => left - right),
+    ports,
+    ...(new Set(protocols).size > 1 && { protocols }),
     virtualAddress: node.virtualAddress(service.key) ?? null,
     instances: instances.map((instance) => instanceShape(instance, node)),
   };

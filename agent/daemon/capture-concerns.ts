@@ -15,7 +15,9 @@ export class CaptureConcerns {
   }
 
   update({ source, problem, namespaces }: CaptureReport, wallMs: number): void {
-    const found = namespaces.filter((each) => each.problem !== "").map((each) => this.#about(each));
+    // A node reports the pods without a namespace itself.
+    const own = namespaces.filter(({ path }) => path !== "" || source !== "kubernetes");
+    const found = own.filter((each) => each.problem !== "").map((each) => this.#about(each));
     if (problem !== "") {
       found.push({
         rule: "platform",

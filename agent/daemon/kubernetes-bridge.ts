@@ -1,5 +1,6 @@
 /** `grapevine agent --kubernetes bridge`: an ordinary agent that certifies nodes and signs what `kubectl` applies. */
 import { GrapevineError } from "../../core/errors.ts";
+import type { ServiceKey } from "../../core/types.ts";
 import { isLive } from "../../membership/trust/contract.ts";
 import type { Concern } from "../../observe/report.ts";
 import { KubernetesApi } from "../../transport/kubernetes/api.ts";
@@ -49,6 +50,7 @@ export async function openKubernetesBridge(
         },
       });
       parts.observation.concerns.add(concernsOf(bridge, settings.name));
+      parts.observation.concerns.add(() => bridge?.refusals() ?? []);
       parts.observation.concerns.add(watchClusterConcerns(api, settings.namespace, stopped.signal));
     },
     notReady: () => bridge?.notReady() ?? ["the bridge is starting"],
@@ -74,6 +76,8 @@ function meshAccessOf({ node, policies, events, clock }: AgentParts): MeshAccess
     memberOf: (id) => node.view().members.get(id),
     ask: (member, question) => ask(asker, member, question),
     gatewayAgents: () => gatewayAgents(node.directory, node.view()),
+    hasInstances: (service) =>
+      (node.view().services.get(service as ServiceKey)?.instances.length ?? 0) > 0,
     subscribe: (onChange) =>
       events.subscribe(({ type }) => {
         if (/^(?:policy|member)\./.test(type)) onChange();

@@ -3,9 +3,11 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { GrapevineError } from "../../core/errors.ts";
+import type { Concern } from "../../observe/report.ts";
 import { KubernetesApi } from "../../transport/kubernetes/api.ts";
 import { inCluster } from "../../transport/kubernetes/server.ts";
 import type { Capture } from "../capture/capture.ts";
+import type { NamespaceState } from "../capture/wanted.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { enrolNode, NodeRights } from "../kubernetes/enrolment.ts";
 import { ClusterObjects } from "../kubernetes/node/cluster-objects.ts";
@@ -49,7 +51,11 @@ export async function openKubernetesNode(given: AgentConfig, log: Log): Promise<
   );
   const config = configOfSlot(given, slot.number);
   const enrolment = { api, namespace, node, slot: slot.number, tokenFile: TOKEN_FILE, logger };
-  const { cluster } = await enrolNode(config, enrolment);
+  const onNewRoot = () => {
+    logger.warn("the cluster has a new root; ending, to enrol again at the next start");
+    process.kill(process.pid, "SIGTERM");
+  };
+  const { cluster } = await enrolNode(config, { ...enrolment, onNewRoot });
   const files = new NodeFiles(given.dataDir, slot.number);
   return new KubernetesNode({ config, api, slot, files, cluster, node, namespace });
 }
@@ -57,6 +63,11 @@ export async function openKubernetesNode(given: AgentConfig, log: Log): Promise<
 /** The kubelet cannot probe a port, because it depends on the slot. */
 function readyFileOf({ socket }: AgentConfig): string {
   return join(dirname(socket), "ready");
+}
+
+/** Capture is never told of such a pod. */
+function asUncaptured({ rule, subject: name, reason: problem }: Concern): NamespaceState[] {
+  return rule === "uncaptured" ? [{ path: "", name, workload: "", state: "failed", problem }] : [];
 }
 
 class KubernetesNode implements Platform<Agent> {
@@ -125,6 +136,10 @@ class KubernetesNode implements Platform<Agent> {
     rights.followNode(this.#setting.api, this.#setting.node, (why) => log.debug(why));
     parts.changes.add(node.updateSoon);
     parts.observation.concerns.add(() => node.concerns());
+    parts.captureReport = () => {
+      const namespaces = [...capture.states(), ...node.concerns().flatMap(asUncaptured)];
+      return { source: "kubernetes", problem: "", namespaces };
+    };
     this.#publishReadiness(agent);
   }
 

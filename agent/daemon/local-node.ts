@@ -28,6 +28,11 @@ export function createLocalNode(agent: Agent): LocalNode {
     ...oversightOf(parts),
     workloads: parts.workloads,
     capture: () => parts.captureReport(),
+    kubernetesNames:
+      parts.config.kubernetesNames ??
+      (parts.config.kubernetes === "off"
+        ? undefined
+        : { domain: "cluster.local", namespace: parts.config.namespace }),
     callers: parts.callers,
     profiles: parts.profiles,
     events: parts.events,

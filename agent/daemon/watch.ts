@@ -7,7 +7,9 @@ import type { LocalInstance } from "../../core/view.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
 import { isReported } from "../../observe/changes.ts";
 import type { Condition, ReportedEvent } from "../../observe/report.ts";
+import { FAULT_KIND } from "../../policies/documents/injected-faults.ts";
 import type { Auditor } from "../audit/auditor.ts";
+import { kubectlDeletion, ownerOf } from "../kubernetes/owner.ts";
 import { GATEWAYS_QUESTION, type Gateways } from "../listeners/gateways.ts";
 import { ActorHosts } from "../observe/actor-hosts.ts";
 import type { Asker } from "../observe/ask.ts";
@@ -18,6 +20,7 @@ import { policiesInForce } from "../observe/policies.ts";
 import { ProfileSearch } from "../observe/profile-search.ts";
 import { RequestSearch } from "../observe/request-search.ts";
 import { TraceSpread } from "../observe/trace-spread.ts";
+import { titleOf } from "../policies/submitted.ts";
 import { descriptorReader } from "../telemetry/descriptors.ts";
 import type { EventBus } from "../telemetry/events.ts";
 import { openAuditor, watchRequirements } from "./oversight.ts";
@@ -93,11 +96,21 @@ export function openWatch(
     isShutOut: (instance) =>
       !node.privacy.mayServe(instance, node.privacy.rulesOf(instance.service)),
     isRevoked: parts.isRevoked,
-    drills: () => node.faults.active,
+    drills: () => drillsOf(node),
     policyChanges: () => journal.recent.list(clock.wall()),
     policiesOf: (service) => policiesOf(node, service as ServiceKey),
   });
   return { watch, requests, callers, profiles, actorHosts, journal, auditor };
+}
+
+function drillsOf({ faults, policies }: MeshNode<LocalInstance>) {
+  return faults.active.map((drill) => {
+    const [namespace = "", name = ""] = drill.name.split("/");
+    const isOfCluster = policies
+      .documents()
+      .some((each) => titleOf(each) === `${FAULT_KIND} ${drill.name}` && ownerOf(each));
+    return isOfCluster ? { ...drill, ending: kubectlDeletion(FAULT_KIND, namespace, name) } : drill;
+  });
 }
 
 function policiesOf(node: MeshNode<LocalInstance>, service: ServiceKey) {

@@ -8,16 +8,18 @@ import { AGENT_PODS, type DataObject } from "./installation.ts";
 import {
   evadedPolicies,
   keptOut,
+  mislabelled,
   platformTrouble,
   type Trouble,
   TroubleLog,
   uncaptured,
 } from "./node/troubles.ts";
 import {
-  ENROLLED,
   hasNetwork,
   inNamespaces,
+  isEnrolled,
   type KubernetesObject,
+  MESH_LABEL,
   type Namespace,
   type Pod,
 } from "./objects.ts";
@@ -63,10 +65,11 @@ async function findTroubles(
   });
   const [map] = await list<DataObject>(configMapsIn(system), ONLY_ADMISSIONS);
   const admissions = readAdmissions(map) ?? new Set();
-  const labelled = await list<Namespace>("/api/v1/namespaces", ENROLLED);
+  const labelled = await list<Namespace>("/api/v1/namespaces", { labelSelector: MESH_LABEL });
   if (labelled.length === 0) return [];
   const policies = await listForeignPolicies(api, signal);
   const troubles = labelled.flatMap((each) => {
+    if (!isEnrolled(each)) return mislabelled(each);
     const describe = isAdmitted(each, admissions) ? evadedPolicies : keptOut;
     return describe(each.metadata.name, needed(policies, each));
   });

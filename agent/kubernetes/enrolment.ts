@@ -51,6 +51,8 @@ export interface EnrolmentOptions {
   readonly slot: number;
   readonly tokenFile: string;
   readonly logger: Logger;
+  /** The agent has started with its stored certificate, and the cluster turns out to have another root. */
+  readonly onNewRoot: () => void;
   /** By default, from the environment. */
   readonly cluster?: string;
 }
@@ -74,20 +76,27 @@ export async function enrolNode(
 /** Returns why the node has no certificate yet. */
 async function attemptEnrolment(
   config: AgentConfig,
-  { api, namespace, node, slot, tokenFile, logger, cluster }: Required<EnrolmentOptions>,
+  { api, namespace, node, slot, tokenFile, logger, cluster, onNewRoot }: Required<EnrolmentOptions>,
 ): Promise<string | undefined> {
   const name = agentNameOf(cluster, node, slot);
   const files = new HostFiles(config.dataDir);
   const stored = storedCredentials(files);
   const isValid = stored?.isValid(Date.now() as WallMillis) === true && stored.own?.name === name;
   const path = `/api/v1/namespaces/${namespace}/configmaps/${TRUST_MAP}`;
-  const published = await api
-    .find<DataObject>(path, isValid ? AbortSignal.timeout(LOOKUP_MS) : undefined)
-    .then((map) => readTrustMap(map) ?? `no bridge has published its root in ${TRUST_MAP}`)
-    .catch((error: Error) => error.message);
-  if (typeof published === "string") return isValid ? undefined : published;
-  const { trustDomain, roots, seeds } = published;
-  const isSameRoot = stored?.roots.current.some((root) => roots.includes(root)) === true;
+  const lookUp = (signal?: AbortSignal) =>
+    api.find<DataObject>(path, signal).then(readTrustMap, (error: Error) => error);
+  const hasSameRoot = ({ roots }: PublishedTrust) =>
+    stored?.roots.current.some((root) => roots.includes(root)) === true;
+  const published = await lookUp(isValid ? AbortSignal.timeout(LOOKUP_MS) : undefined);
+  // The stored certificate may be that of an earlier installation.
+  if (published === undefined) return `no bridge has published its root in ${TRUST_MAP}`;
+  if (published instanceof Error) {
+    if (!isValid) return published.message;
+    void whenPublished(lookUp).then((late) => hasSameRoot(late) || onNewRoot());
+    return undefined;
+  }
+  const { trustDomain, seeds } = published;
+  const isSameRoot = hasSameRoot(published);
   // The mesh would hand a known key its certificate with the former name.
   const isSameMesh = isSameRoot && stored?.own?.name === name;
   if (stored !== undefined && !isSameMesh) {
@@ -119,6 +128,16 @@ async function attemptEnrolment(
   const anchoring = { id: signer.id, trustDomain, anchors, distrusted: [], seeds };
   files.writeTrust({ ...anchoring, ...credentials.stored() });
   return undefined;
+}
+
+async function whenPublished(
+  lookUp: () => Promise<PublishedTrust | Error | undefined>,
+): Promise<PublishedTrust> {
+  for (let pauseMs = FIRST_RETRY_MS; ; pauseMs = Math.min(RETRY_MS_MAX, pauseMs * 2)) {
+    await sleep(pauseMs, undefined, { ref: false });
+    const published = await lookUp();
+    if (published !== undefined && !(published instanceof Error)) return published;
+  }
 }
 
 function storedCredentials(files: HostFiles): Credentials | undefined {

@@ -13,7 +13,7 @@ export const AGENT_PODS = {
   labelSelector: "app.kubernetes.io/name=grapevine,app.kubernetes.io/component=agent",
 } as const;
 /** A kubelet cannot set labels with this prefix, so a stolen node cannot make itself read Secrets. */
-const GATEWAY_LABEL = "node-restriction.kubernetes.io/grapevine-gateway";
+export const GATEWAY_LABEL = "node-restriction.kubernetes.io/grapevine-gateway";
 export const TRUST_MAP = "grapevine-trust";
 const TRUST_MAP_VERSION = "1";
 const ADDRESS_SUFFIX = ".address";

@@ -4,6 +4,7 @@ import { keyOf } from "../../membership/policies/policy-store.ts";
 import type { PolicyStatement } from "../../membership/policies/statement.ts";
 import type { AppliedChange } from "../../observe/facts.ts";
 import { isDryRun, reachOf } from "../../policies/reach.ts";
+import { kubectlDeletion, ownerOf } from "../kubernetes/owner.ts";
 import { changeBy, isSameContent, type Succession } from "../policies/history.ts";
 import { signerOf } from "../policies/signature.ts";
 import { titleOf } from "../policies/submitted.ts";
@@ -55,6 +56,16 @@ function describe({ current, former, at }: Entry): Omit<AppliedChange, "undoneAt
   const back = former?.revision ?? revision - 1;
   // After concurrent edits, two versions have the same number.
   const to = former !== undefined && back >= revision ? former.hash.slice(0, 8) : back;
+  const cluster =
+    ownerOf(current) ?? (current.object === null && former ? ownerOf(former) : undefined);
+  // A Service of a cluster is more than what the mesh holds of it, and is never the thing to delete.
+  const isDeletable = change === "created" && !["Service", "Namespace"].includes(kind);
+  const [inMesh, inCluster] = [
+    change === "created"
+      ? `grapevine policy delete ${named}`
+      : `grapevine policy rollback ${named} --to ${to}`,
+    isDeletable ? kubectlDeletion(kind, namespace, name) : "restore the former state with kubectl",
+  ];
   return {
     at,
     kind,
@@ -62,10 +73,7 @@ function describe({ current, former, at }: Entry): Omit<AppliedChange, "undoneAt
     change,
     signer: signerOf(current),
     services: [...new Set([former, current].flatMap(enforcedFor))],
-    undo:
-      change === "created"
-        ? `grapevine policy delete ${named}`
-        : `grapevine policy rollback ${named} --to ${to}`,
+    undo: cluster === undefined ? inMesh : `in the cluster ${cluster}, ${inCluster}`,
   };
 }
 

@@ -38,7 +38,7 @@ function list(services: readonly ServiceShape[], style: Terminal["style"]): stri
     services,
     [
       { title: "NAME", cell: shortName },
-      { title: "PROTOCOL", cell: ({ protocol }) => protocol },
+      { title: "PROTOCOL", cell: ({ protocol, protocols }) => protocols?.join(",") ?? protocol },
       { title: "PORTS", cell: ({ ports }) => ports.join(",") },
       { title: "ADDRESS", cell: ({ virtualAddress }) => virtualAddress ?? "" },
       {

@@ -6,9 +6,11 @@ import type { PolicyDocument } from "../../core/policy.ts";
 import type { DataRules, Privacy } from "../../core/privacy.ts";
 import { shortCaller } from "../../core/trust/callers.ts";
 import type { ServiceKey } from "../../core/types.ts";
+import type { LocalPod } from "../network/contract.ts";
 import { AccessTable } from "./access-table.ts";
 import type { AccessVerdict } from "./rule-set.ts";
 import { SeenCallers } from "./seen-callers.ts";
+import { SharedPorts } from "./shared-ports.ts";
 
 /** A verdict on an attempt, for metrics and logs. */
 export interface AccessReport {
@@ -30,6 +32,7 @@ export class AccessControl implements InboundPolicy {
   /** Set to keep paths out of reports. */
   privacy: Pick<Privacy, "rulesOf"> | undefined;
   #table = new AccessTable([]);
+  #shared = new SharedPorts([]);
 
   /** `onCaller`: called once for each caller that a service has admitted. */
   constructor(
@@ -44,6 +47,11 @@ export class AccessControl implements InboundPolicy {
     this.#table = new AccessTable(documents, this.#table);
   }
 
+  /** A Service without an enforced policy must not open a port of a pod that another Service protects. */
+  setPods(pods: readonly LocalPod[]): void {
+    this.#shared = new SharedPorts(pods);
+  }
+
   policiesOf(service: ServiceKey): readonly PolicyDocument[] {
     return this.#table.policiesOf(service);
   }
@@ -53,11 +61,38 @@ export class AccessControl implements InboundPolicy {
   }
 
   selects(service: ServiceKey): boolean {
-    return this.#table.find(service) !== undefined;
+    if (this.#table.find(service) !== undefined) return true;
+    for (const other of this.#shared.besides(service)) if (this.#table.find(other)) return true;
+    return false;
   }
 
   check(request: InboundRequest): GrapevineError | undefined {
-    const { service, caller: id, head } = request;
+    const { service, addressed } = request;
+    const own = this.#table.find(service) && this.#checkAs(service, request);
+    const other = own === undefined ? this.#protectorOf(request) : undefined;
+    if (other === undefined) return own;
+    // The request was counted already if its caller has addressed that Service.
+    const isCounted = addressed?.some((each) => each.service === other) === true;
+    return isCounted ? this.#refusalAs(other, request) : this.#checkAs(other, request);
+  }
+
+  reconsider(request: InboundRequest): GrapevineError | undefined {
+    return this.#refusalAs(this.#protectorOf(request) ?? request.service, request);
+  }
+
+  /** Of several, one that admits the request: its caller could have called that Service instead. */
+  #protectorOf(request: InboundRequest): ServiceKey | undefined {
+    const others = this.#shared.at(request);
+    if (others.length === 0 || request.arrived !== undefined) return undefined;
+    if (this.#table.find(request.service)?.enforced !== undefined) return undefined;
+    const selected = others.filter((each) => this.#table.find(each) !== undefined);
+    const enforcing = selected.filter((each) => this.#table.find(each)?.enforced !== undefined);
+    const admitting = enforcing.find((each) => this.#refusalAs(each, request) === undefined);
+    return admitting ?? enforcing[0] ?? selected[0];
+  }
+
+  #checkAs(service: ServiceKey, request: InboundRequest): GrapevineError | undefined {
+    const { caller: id, head } = request;
     const { enforced, trial } = this.#table.find(service) ?? {};
     const caller = shortCaller(id);
     const what = () => this.#describe(request);
@@ -74,8 +109,8 @@ export class AccessControl implements InboundPolicy {
     return undefined;
   }
 
-  reconsider(request: InboundRequest): GrapevineError | undefined {
-    const { service, caller: id, head } = request;
+  #refusalAs(service: ServiceKey, request: InboundRequest): GrapevineError | undefined {
+    const { caller: id, head } = request;
     const caller = shortCaller(id);
     const verdict = this.#table.find(service)?.enforced?.judge(caller, head);
     if (verdict === undefined || verdict.isAdmitted) return undefined;

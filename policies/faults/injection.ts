@@ -1,4 +1,5 @@
 /** The Faults in force: which attempts they strike, and what then happens to these. */
+
 import type { PolicyDocument } from "../../core/policy.ts";
 import {
   answerWith,
@@ -19,6 +20,7 @@ import {
 } from "../documents/injected-faults.ts";
 import { OWN_GROUP, problemsOf } from "../documents/kinds.ts";
 import { targetsOf } from "../documents/targets.ts";
+import { POD_TAG } from "../network/contract.ts";
 import { type Condition, headerConditions, headersFit } from "../routes/conditions.ts";
 
 export interface ActiveFault {
@@ -80,7 +82,7 @@ export class FaultInjection {
 
   /** The first fault that strikes an attempt at the instance. */
   faultAt(
-    { service, id, registered }: InstanceView,
+    { service, id, registered, tags }: InstanceView,
     parent?: ServiceKey,
     matching = NONE,
   ): InjectedFault | undefined {
@@ -91,7 +93,8 @@ export class FaultInjection {
       const isTarget = services.some(
         (each) => each === service || each === parent || each === registered?.service,
       );
-      if (!isTarget || instances?.includes(registered?.id ?? id) === false) continue;
+      const isNamed = (each: string) => each === (registered?.id ?? id) || each === tags[POD_TAG];
+      if (!isTarget || instances?.some(isNamed) === false) continue;
       if (share === 1 || this.#options.random.float() < share) return fault;
     }
     return undefined;

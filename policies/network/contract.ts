@@ -3,6 +3,8 @@ import type { LabelSelector, Labels } from "../documents/label-selector.ts";
 
 /** The tag by which an instance says that it is a pod of this cluster. */
 export const CLUSTER_TAG = "grapevine.dev/cluster";
+/** The tag with that pod's name. */
+export const POD_TAG = "pod";
 
 export interface NetworkPolicy {
   readonly metadata: { readonly namespace: string; readonly name: string };
@@ -46,6 +48,8 @@ export interface LocalPod extends Required<Endpoint> {
   readonly name: string;
   /** For "NAMESPACE/SERVICE/INSTANCE": the pod's port behind each port of the service. */
   readonly instances: Readonly<Record<string, Readonly<Record<number, number>>>>;
+  /** For its Services that have only one address family, by "NAMESPACE/NAME". */
+  readonly families?: Readonly<Record<string, string>>;
 }
 
 /** Plain data, because data threads get a copy. */

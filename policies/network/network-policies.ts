@@ -97,8 +97,13 @@ export class NetworkPolicies implements InboundPolicy, PodNetwork {
         peer === this.#view().self && description === this.#pods.get(to.uid)?.description;
       if (isItself) return undefined;
       const from = pod ?? { addresses: this.#addressesOf(peer) };
+      const family = to.families?.[service];
       const target = to.instances[key]?.[port] ?? port;
-      const denial = this.#evaluator.deny(from, to, target);
+      const denial = this.#evaluator.deny(
+        pod === undefined ? from : inFamily(pod, family),
+        inFamily(to, family),
+        target,
+      );
       const who =
         pod === undefined ? `the host ${from.addresses[0] ?? peer}` : `a pod of ${pod.namespace}`;
       return denial && explain(denial, who, `pod ${to.name}`, target);
@@ -142,6 +147,13 @@ export class NetworkPolicies implements InboundPolicy, PodNetwork {
 function describe(cluster: string, { addresses, labels, uid }: LocalPod): string {
   const pairs = Object.entries(labels).map(([key, value]) => `${key}=${value}`);
   return `${cluster};${addresses.join()};${pairs.join()};${uid}`;
+}
+
+/** A block of the other family would not match the connection that the call stands for. */
+function inFamily(end: Endpoint, family: string | undefined): Endpoint {
+  if (family === undefined) return end;
+  const addresses = end.addresses.filter((each) => each.includes(":") === (family === "IPv6"));
+  return { ...end, addresses };
 }
 
 function explain({ direction, policies }: Denial, from: string, to: string, port: number): string {

@@ -3,13 +3,14 @@
 import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
-import type { ServiceView } from "../../core/view.ts";
+import type { InstanceView, ServiceView } from "../../core/view.ts";
 import { isAccessPolicy } from "../access/access-table.ts";
 import type { Condition } from "../documents/condition.ts";
 import { groupedBy } from "../documents/policy-index.ts";
 import { targetsOf } from "../documents/targets.ts";
 import { isInjectedFault } from "../faults/injection.ts";
 import { isRateLimit } from "../limits/rate-limits.ts";
+import { CLUSTER_TAG, POD_TAG } from "../network/contract.ts";
 import { isRoute, Route } from "../routes/route.ts";
 import { backendsOf, declareServices, isService } from "./declarations.ts";
 
@@ -23,7 +24,9 @@ export function serviceWarnings(
   find: FindService,
 ): readonly Condition[] {
   if (isService(document)) return selectorWarnings(document, find);
-  if (isInjectedFault(document)) return instanceWarnings(document, documents, find);
+  if (isInjectedFault(document)) {
+    return [...instanceWarnings(document, documents, find), ...headerWarnings(document, find)];
+  }
   if (!isRoute(document)) return [];
   const route = new Route(document);
   const backends = new Set(backendsOf(route).map(({ service }) => service));
@@ -86,11 +89,23 @@ function instanceWarnings(
     .flatMap((target) => routesTo(documents, target))
     .flatMap((route) => backendsOf(new Route(route)).map(({ service }) => service));
   const instances = [...targets, ...backends].flatMap((service) => find(service)?.instances ?? []);
-  const ids = new Set(instances.map((instance) => (instance.registered ?? instance).id));
+  const ids = new Set(
+    instances.flatMap((each) => [(each.registered ?? each).id, each.tags[POD_TAG]]),
+  );
   const unknown = named.filter((id) => !ids.has(id));
   if (unknown.length === 0) return [];
   const message = `its targets have no instance ${unknown.join(", ")}; see \`grapevine services\``;
   return [{ type: "ResolvedRefs", status: "False", reason: "InstanceNotFound", message }];
+}
+
+function headerWarnings(fault: PolicyDocument, find: FindService): readonly Condition[] {
+  if (specOf(fault)["headers"] === undefined) return [];
+  return targetsOf(fault).flatMap((target): Condition[] => {
+    const instances = find(target)?.instances ?? [];
+    if (instances.length === 0 || instances.some(({ protocol }) => protocol !== "tcp")) return [];
+    const message = `${target} is served as tcp, so its headers are not read; register it as http or grpc, or name its Service's port so`;
+    return [{ type: "Effective", status: "False", reason: "TargetIsTcp", message }];
+  });
 }
 
 function selectorWarnings(document: PolicyDocument, find: FindService): readonly Condition[] {
@@ -123,7 +138,10 @@ function bypassWarning(
   const areParents = instances.every(({ registered }) => registered?.service === parent);
   if (backend === parent || (instances.length > 0 && areParents)) return undefined;
   const ofBackend = protectionOf(backend, documents);
+  const inherits =
+    !ofBackend.some(isAccessPolicy) && sharePorts(instances, find(parent)?.instances ?? []);
   const missing = protectionOf(parent, documents).filter((policy) => {
+    if (inherits && isAccessPolicy(policy)) return false;
     return !ofBackend.some((other) => other === policy || hasSameRules(other, policy));
   });
   if (missing.length === 0) return undefined;
@@ -132,6 +150,15 @@ function bypassWarning(
     `${backend} can be called directly, without ${names.join(" and ")} of ${parent}; add it to ` +
     "their targetRefs, or protect it in the same way";
   return { type: "Protected", status: "False", reason: "BackendLessProtected", message };
+}
+
+/** Whether all of `pods` listen where `others` do, whose access policies then cover them. */
+function sharePorts(pods: readonly InstanceView[], others: readonly InstanceView[]): boolean {
+  if (pods.length === 0 || pods.some(({ tags }) => tags[CLUSTER_TAG] === undefined)) return false;
+  const portsOf = ({ agent, address }: InstanceView) =>
+    address.split(",").map((each) => `${agent} ${each}`);
+  const covered = new Set(others.flatMap(portsOf));
+  return pods.flatMap(portsOf).every((each) => covered.has(each));
 }
 
 /** By service, or by namespace for those without targets. */

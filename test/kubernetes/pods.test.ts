@@ -35,6 +35,7 @@ describe.skipIf(HAS_NO_LAB)("pods", () => {
         ports,
         ipFamilyPolicy: "RequireDualStack",
       }),
+      echoService("pods/reviews-v1", "reviews"),
       echoService("pods/db", "db", { clusterIP: "None" }),
       ...pod("pods/reviews", "n2", { container: ECHO_CONTAINER }),
       ...["n1", "n2"].flatMap((node, at) => {
@@ -129,6 +130,8 @@ describe.skipIf(HAS_NO_LAB)("pods", () => {
     const spec = { targetRefs: [{ name: "reviews" }], allow: [{ from: ["pods/web"] }] };
     await east.apply([object("grapevine.dev/v1", "AccessPolicy", "pods/reviews", { spec })]);
     await answers(east, BATCH, "reviews", /does not admit/);
+    expect(await curl(east, BATCH, "reviews-v1")).toContain("pods/reviews does not admit");
+    expect(await curl(east, WEB, "reviews-v1")).toMatch(AS_WEB);
     await answers(east, OUTSIDER, "reviews.pods", UNREACHABLE);
     const direct = `${await addressOf("reviews")}:9080`;
     const viaNodePort = (node: "n1" | "n2") =>
@@ -147,6 +150,11 @@ describe.skipIf(HAS_NO_LAB)("pods", () => {
     expect(await grapevine(east, "n1", "services pods/reviews")).toMatch(/reviews-\w+ .*n2/);
     expect(await grapevine(east, "n1", "capture list")).toMatch(/pods\/web .*captured/);
     expect(await grapevine(east, "n1", "check")).toMatch(/capture +\d+ pods captured/);
+    for (const host of ["reviews.pods.svc.cluster.local:80", "reviews --from pods"]) {
+      expect(await grapevine(east, "n1", `explain --json --host ${host}`)).toContain(
+        '"pods/reviews"',
+      );
+    }
     const id = /grapevine-request-id: (\S+)/i.exec(await curl(east, BATCH, "-i reviews"))?.[1];
     await until(
       async () => /pods\/(?:sa\/)?batch/.test(await grapevine(east, "n1", `explain ${id}`)),
@@ -162,6 +170,7 @@ describe.skipIf(HAS_NO_LAB)("pods", () => {
         reason: expect.stringContaining("network of its node"),
       },
     ]);
+    expect(await grapevine(east, "n2", "capture list")).toMatch(/pods\/monitor .*failed/);
     await inPods("annotate", "pod", "monitor", "grapevine.dev/uncaptured=expected");
     await until(async () => (await uncaptured()).length === 0);
   });

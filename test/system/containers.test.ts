@@ -79,6 +79,7 @@ describe.skipIf(lacksContainers()).each([0, 2])("with %i data threads", (threads
     const read = "bash -c 'exec 3<>/dev/tcp/web.shop.mesh/7000; echo back >&3; head -2 <&3'";
     expect(await inside("cart", read)).toBe("bytes from web\nback");
     expect(await inside("cart", `${CURL} web.shop.mesh:81`)).toContain("does not offer port 81");
+    expect(await host.run("grapevine services")).toMatch(/shop\/web +http,tcp +80,7000/);
     const proxied = `${CURL} -x 127.0.0.1:15001`;
     expect(await host.run(`${proxied} --proxytunnel web.shop.mesh`)).toMatch(/^web to /);
     expect(

@@ -2,9 +2,11 @@
 import type { Logger } from "pino";
 import type { Credentials } from "../../../membership/trust/credentials.ts";
 import type { TrustLoop } from "../../../membership/trust/trust-loop.ts";
+import type { Concern } from "../../../observe/report.ts";
 import type { KubernetesApi } from "../../../transport/kubernetes/api.ts";
 import { configMapsIn, isAdmitted, ONLY_ADMISSIONS, readAdmissions } from "../admission.ts";
 import { AGENT_ACCOUNT, type DataObject } from "../installation.ts";
+import { TroubleLog } from "../node/troubles.ts";
 import type { Pod, Service } from "../objects.ts";
 import { Reconciler } from "../reconciler.ts";
 import { admitNamespaces } from "./admitter.ts";
@@ -13,6 +15,7 @@ import { GatewayPorts } from "./gateway-ports.ts";
 import { type BridgeIdentity, limitsOf } from "./identity.ts";
 import { LEASE_RENEWAL_MS, Lease } from "./lease.ts";
 import { type MeshAccess, type Outcome, Publisher } from "./publisher.ts";
+import { refusedPolicies, unservedGateways } from "./refusals.ts";
 import { select } from "./selection.ts";
 import type { BridgeSettings } from "./settings.ts";
 import { hasStatusField, writeStatuses } from "./status.ts";
@@ -43,6 +46,7 @@ export class Bridge {
   readonly #lease: Lease;
   /** By what they do, in words that complete "cannot ...". */
   readonly #jobs = new Map<string, Reconciler>();
+  readonly #refusals = new TroubleLog();
   #admissions: ReadonlySet<string> | undefined;
   #unsubscribe = () => {};
   readonly #timers: NodeJS.Timeout[] = [];
@@ -89,6 +93,10 @@ export class Bridge {
     return all.filter(({ why }) => why !== "");
   }
 
+  refusals(): Concern[] {
+    return this.#lease.isHeld ? this.#refusals.concerns(Date.now()) : [];
+  }
+
   async stop(): Promise<void> {
     this.#watches.stop();
     this.#unsubscribe();
@@ -125,8 +133,13 @@ export class Bridge {
       if (snapshot === undefined || admissions === undefined || !this.#lease.isHeld || !isInformed)
         return;
       const addressOf = (gateway: ClusterObject) => publisher.addressOf(gateway);
-      const selected = select(snapshot, { ...settings, admissions, addressOf, nowMs: Date.now() });
+      const facts = { admissions, addressOf, hasInstances: mesh.hasInstances, nowMs: Date.now() };
+      const selected = select(snapshot, { ...settings, ...facts });
       outcomes = await publisher.publish(selected, new Set(snapshot.keys()));
+      this.#refusals.update(
+        [...refusedPolicies(outcomes), ...unservedGateways(outcomes)],
+        Date.now(),
+      );
       report();
     });
     this.#unsubscribe = mesh.subscribe(publish);

@@ -13,10 +13,10 @@ import type { GatewayAgent, PolicyAdministration } from "../../policies/administ
 import { wantedPolicies } from "../../policies/changes.ts";
 import { readersOf } from "../../policies/secrets.ts";
 import { titleOf } from "../../policies/submitted.ts";
-import type { Metadata } from "../objects.ts";
+import { ownerOf } from "../owner.ts";
 import type { ClusterObject } from "./cluster-objects.ts";
 import type { GatewayAsker } from "./gateway-ports.ts";
-import { OWNER_LABEL, type Selected, titleOfSource } from "./selection.ts";
+import { type Selected, titleOfSource } from "./selection.ts";
 
 /** A refusal may be due to a limit of the mesh, which a deletion lifts. */
 const REFUSAL_MS = 30_000;
@@ -27,6 +27,7 @@ export interface MeshAccess extends GatewayAsker {
   readonly clock: Pick<Clock, "wall">;
   readonly replica: Pick<PolicyReplica, "store" | "documents" | "isCatchingUp">;
   readonly policies: Pick<PolicyAdministration, "apply" | "delete" | "statuses" | "signing">;
+  readonly hasInstances: (service: string) => boolean;
   /** Calls `onChange` when policies or members change, until the returned function is called. */
   readonly subscribe: (onChange: () => void) => () => void;
 }
@@ -198,10 +199,6 @@ export class Publisher {
 
 const STAYS = "the version in force stays";
 const PENDING: Problem = { reason: "Pending", message: "the bridge has not signed it yet" };
-
-function ownerOf({ object }: PolicyDocument): string | undefined {
-  return (object["metadata"] as Metadata).labels?.[OWNER_LABEL];
-}
 
 /** Compares with the form in which `wanted` would be signed. */
 function haveSame(fields: readonly string[], wanted: PolicyObject, held: PolicyDocument): boolean {

@@ -14,10 +14,10 @@ import { describeProblem, pathText } from "../../policies/problems.ts";
 import { isAdmitted } from "../admission.ts";
 import { CONSENT } from "../foreign-policies.ts";
 import { isEnrolled, keyOf, MESH_LABEL, type Service } from "../objects.ts";
+import { OWNER_LABEL } from "../owner.ts";
 import type { ClusterObject, Fields, Snapshot } from "./cluster-objects.ts";
+import { ServiceNotes } from "./service-notes.ts";
 
-/** Names the cluster that has signed an object. Only that cluster changes or deletes it. */
-export const OWNER_LABEL = "grapevine.dev/cluster";
 /** Tells apart what the content cannot: a Secret is encrypted, and a Fault that is created again restarts. */
 const SOURCE_LABEL = "grapevine.dev/source";
 const DATA_FIELDS = new Map([
@@ -50,6 +50,7 @@ export interface SelectionOptions {
   readonly gatewayAddresses: readonly string[];
   /** The address at which the mesh serves the Gateway now. */
   readonly addressOf: (gateway: ClusterObject) => string | undefined;
+  readonly hasInstances: (service: string) => boolean;
   readonly nowMs: number;
 }
 
@@ -81,6 +82,7 @@ class Selection {
   /** The titles of Grapevine's GatewayClasses, of their Gateways, and of the ListenerSets of those. */
   readonly #served = new Set<string>();
   readonly #addresses: ReadonlyMap<ClusterObject, string>;
+  readonly #notes: ServiceNotes;
 
   constructor(snapshot: Snapshot, options: SelectionOptions) {
     const all = (kind: string) => snapshot.get(kind) ?? [];
@@ -94,6 +96,8 @@ class Selection {
     const namespaces = labelled.filter((each) => isAdmitted(each, options.admissions));
     this.#labelled = new Set(labelled.map(({ metadata }) => metadata.name));
     this.#enrolled = new Set(namespaces.map(({ metadata }) => metadata.name));
+    const services = all("Service") as readonly Service[];
+    this.#notes = new ServiceNotes(services, this.#enrolled, options.hasInstances);
     serve("GatewayClass", (spec) => spec["controllerName"] === GATEWAY_CONTROLLER);
     const gateways = serve("Gateway", (spec) =>
       this.#served.has(`GatewayClass ${spec["gatewayClassName"]}`),
@@ -104,6 +108,16 @@ class Selection {
   }
 
   of(source: ClusterObject): Selected {
+    const selected = this.#select(source);
+    const { wanted, notes = [] } = selected;
+    if (wanted === undefined || source.apiVersion === "v1") return selected;
+    const more = isRouteKind(source.kind)
+      ? this.#notes.ofRoute(wanted)
+      : this.#notes.ofPolicy(wanted);
+    return more.length === 0 ? selected : { ...selected, notes: [...notes, ...more] };
+  }
+
+  #select(source: ClusterObject): Selected {
     const { kind, metadata, spec = {} } = source;
     if (kind === "Namespace") {
       return this.#enrolled.has(metadata.name) ? this.#take(source, {}) : { source };

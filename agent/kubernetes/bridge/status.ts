@@ -13,6 +13,7 @@ import { isGatewayRef } from "../../../policies/gateways/attachment.ts";
 import { GATEWAY_CONTROLLER } from "../../../policies/gateways/gateway-status.ts";
 import type { ParentRef } from "../../../policies/routes/specs.ts";
 import { hasStatus, type KubernetesApi } from "../../../transport/kubernetes/api.ts";
+import { GATEWAY_LABEL } from "../installation.ts";
 import { type Fields, pathOf } from "./cluster-objects.ts";
 import type { Outcome } from "./publisher.ts";
 import { isOwnKind, isRouteKind } from "./selection.ts";
@@ -158,6 +159,18 @@ function merged(conditions: readonly Condition[]): Condition[] {
     const shown = failed.length > 0 ? failed : all;
     const { type, status, reason } = shown[0] as Condition;
     const messages = new Set(shown.flatMap(({ message }) => message || []));
-    return { type, status, reason, message: [...messages].join("; ").slice(0, MESSAGE_CHARS_MAX) };
+    const message = [...messages].map(inClusterTerms).join("; ").slice(0, MESSAGE_CHARS_MAX);
+    return { type, status, reason, message };
   });
+}
+
+/** The remedies for hosts are not those for nodes. */
+function inClusterTerms(message: string): string {
+  if (message.includes("label gateway=true")) {
+    return `no node serves Gateways; kubectl label node NAME ${GATEWAY_LABEL}=true`;
+  }
+  const isLowPort = message.includes("EACCES");
+  return isLowPort
+    ? `${message}; ports below 1024 need the chart's value gateways.lowPorts`
+    : message;
 }

@@ -102,7 +102,7 @@ export class NodeModel {
         if (isThere && isServing(pod, service) && mayOffer(keyOf(service))) instances.push(...own);
         return own;
       });
-      return localPodOf(pod, all);
+      return { ...localPodOf(pod, all), families: familiesOf(services) };
     });
     const labels = objects.namespaces.map(({ metadata }) => [metadata.name, metadata.labels ?? {}]);
     const network: NetworkState = {
@@ -121,6 +121,8 @@ export class NodeModel {
       ...clusterTargets(services, adopted),
       ...headlessTargets(services, objects.services, view, this.#place.cluster),
     ];
+    // The first instance of a routed Service changes no target.
+    if (Object.keys(adopted).length !== Object.keys(this.#adopted).length) this.#adopted = adopted;
     if (JSON.stringify(targets) === JSON.stringify(this.#targets)) return;
     this.#adopted = adopted;
     this.#targets = targets;
@@ -156,11 +158,9 @@ export class NodeModel {
     return { namespaces, released, targets: this.#targets, guardedAddresses };
   }
 
-  #serviceTroubles(services: readonly Service[], { isGuarded, mayOffer }: Inputs): Trouble[] {
+  #serviceTroubles(services: readonly Service[], { mayOffer }: Inputs): Trouble[] {
     return services.flatMap((service) => {
       const key = keyOf(service);
-      const setting = whyLeftAlone(service);
-      if (setting !== undefined && isGuarded(key)) return [shutOut(service, setting)];
       const reason = "The certificate of the node's agent does not cover that Service.";
       return mayOffer(key) ? [] : [unoffered(key, this.#place.node, reason)];
     });
@@ -171,6 +171,7 @@ function podTroubles(enrolled: readonly Pod[], members: readonly Member[]): Trou
   const isRunning = ({ metadata, status }: Pod) =>
     status?.phase === "Running" && metadata.deletionTimestamp === undefined;
   return [
+    ...members.flatMap(shutOutServices),
     ...enrolled.flatMap((pod) =>
       isRunning(pod) && pod.spec.hostNetwork === true ? uncaptured(pod, "hostNetwork") : [],
     ),
@@ -179,6 +180,25 @@ function podTroubles(enrolled: readonly Pod[], members: readonly Member[]): Trou
       return isRunning(pod) && !isFound ? uncaptured(pod, "unfound") : [];
     }),
   ];
+}
+
+function familiesOf(services: readonly Service[]): Record<string, string> {
+  return Object.fromEntries(
+    services.flatMap((service) => {
+      const [only, other] = service.spec.ipFamilies ?? [];
+      return only === undefined || other !== undefined ? [] : [[keyOf(service), only]];
+    }),
+  );
+}
+
+/** Services whose calls are left to kube-proxy, but lead to a guarded port. */
+function shutOutServices({ pod, services, guardedPorts }: Member): Trouble[] {
+  return services.flatMap((service) => {
+    const setting = whyLeftAlone(service);
+    if (setting === undefined) return [];
+    const isShut = portsOf(pod, service).some(({ port }) => guardedPorts.includes(port));
+    return isShut ? shutOut(service, setting) : [];
+  });
 }
 
 function distinct(ports: readonly number[]): number[] {

@@ -7,8 +7,11 @@ import type { CaptureTarget } from "../../listeners/captured-targets.ts";
 import { keyOf, type Service } from "../objects.ts";
 import { ADDRESSES_TAG, isHeadless, PORTS_TAG, protocolOf, tcpPortsOf } from "./instances.ts";
 
-/** Whether calls are HTTP, by "NAMESPACE/NAME:PORT". */
+/** Whether calls are HTTP, by "NAMESPACE/NAME:PORT". Further entries, with the suffixes below, say why a port is captured. */
 export type Adopted = Readonly<Record<string, boolean>>;
+const ONLY_ROUTED = " routed";
+/** Its Service has no selector, and something else than a pod has served it. */
+const HOSTED = " hosted";
 type View = Pick<MeshView, "services" | "leavers">;
 
 /** Why the mesh leaves calls to this Service to kube-proxy, whose behaviour it does not imitate. */
@@ -25,6 +28,7 @@ function clusterAddressesOf({ spec }: Service): readonly string[] {
 /**
  * A port is captured only once the mesh can serve it: before that, its pods may not be offered yet, or its
  * endpoints may be written by hand. It then stays captured, so that calls never fall back to plaintext.
+ * It is given back if only a route has served it and is gone, or only pods and their selector is gone.
  * `routed`: the Services that are parents of routes.
  */
 export function adopt(
@@ -37,12 +41,18 @@ export function adopt(
   for (const service of services) {
     if (clusterAddressesOf(service).length === 0 || whyLeftAlone(service) !== undefined) continue;
     const key = keyOf(service);
+    const hasSelector = Object.keys(service.spec.selector ?? {}).length > 0;
     const instances = view.services.get(key as ServiceKey)?.instances ?? [];
     for (const each of tcpPortsOf(service)) {
       const name = `${key}:${each.port}`;
       const offered = instances.find(({ ports }) => ports.includes(each.port));
       const declared = protocolOf(each) !== "tcp";
-      const isHttp = offered === undefined ? earlier[name] : offered.protocol !== "tcp";
+      const isHost = offered !== undefined && offered.tags[CLUSTER_TAG] === undefined;
+      if (!hasSelector && (isHost || earlier[name + HOSTED])) adopted[name + HOSTED] = true;
+      const isKept = hasSelector ? !earlier[name + ONLY_ROUTED] : adopted[name + HOSTED];
+      const kept = isKept ? earlier[name] : undefined;
+      const isHttp = offered === undefined ? kept : offered.protocol !== "tcp";
+      if (isHttp === undefined && routed.has(key)) adopted[name + ONLY_ROUTED] = true;
       if (isHttp !== undefined || routed.has(key)) adopted[name] = declared || isHttp === true;
     }
   }

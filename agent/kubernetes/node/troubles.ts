@@ -2,7 +2,7 @@
 import { listNames } from "../../../observe/format.ts";
 import type { Concern } from "../../../observe/report.ts";
 import { CONSENT, type ForeignPolicy } from "../foreign-policies.ts";
-import { keyOf, type Pod, type Service } from "../objects.ts";
+import { keyOf, MESH_LABEL, type Namespace, type Pod, type Service } from "../objects.ts";
 
 /** With the value "expected", it keeps a pod that is not captured out of the verdict. */
 export const EXPECTED_ANNOTATION = "grapevine.dev/uncaptured";
@@ -67,6 +67,17 @@ export function keptOut(namespace: string, policies: readonly ForeignPolicy[]): 
   return [{ ...trouble, mayPass: false }];
 }
 
+export function mislabelled({ metadata: { name, labels } }: Namespace): Trouble[] {
+  const value = labels?.[MESH_LABEL];
+  if (value === "disabled") return [];
+  const trouble = platformTrouble(
+    `The namespace ${name} is not in the mesh`,
+    `Its label ${MESH_LABEL} is "${value}", and neither "enabled" nor "disabled".`,
+    `kubectl label namespace ${name} ${MESH_LABEL}=enabled --overwrite`,
+  );
+  return [{ ...trouble, mayPass: false }];
+}
+
 function replacing(namespace: string): string {
   return `Write a NetworkPolicy or an AccessPolicy instead, then: kubectl label namespace ${namespace} ${CONSENT}`;
 }
@@ -103,8 +114,8 @@ export function startedEarly(pods: readonly string[], node: string): Trouble {
 export function shutOut(service: Service, setting: string): Trouble {
   return platformTrouble(
     `No pod can call ${keyOf(service)}`,
-    `Its calls are not captured because of ${setting}, and an AccessPolicy refuses all that are not.`,
-    "Remove that setting from the Service, or take the Service out of the AccessPolicy",
+    `Its calls are not captured because of ${setting}, and an AccessPolicy closes its pods' port to all that are not.`,
+    "Remove that setting, or take all Services that lead to that port out of the AccessPolicy",
   );
 }
 

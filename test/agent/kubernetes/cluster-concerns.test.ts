@@ -6,7 +6,10 @@ import { labelled } from "./sample-objects.ts";
 
 const named = (name: string, namespace?: string) => ({ metadata: { name, namespace } });
 const COLLECTIONS: Readonly<Record<string, readonly object[]>> = {
-  "/api/v1/namespaces": ["shop", "blog", "new"].map((name) => labelled(name)),
+  "/api/v1/namespaces": [
+    ...["shop", "blog", "new"].map((name) => labelled(name)),
+    ...["true", "disabled"].map((value) => labelled(value, { "grapevine.dev/mesh": value })),
+  ],
   "/api/v1/namespaces/system/configmaps": [
     { data: admissionEntries([labelled("shop"), labelled("blog")]) },
   ],
@@ -30,5 +33,6 @@ it("names each enrolled namespace that a policy of a network plugin may apply to
     "Calico's GlobalNetworkPolicy does not protect the namespace shop",
     "Calico's GlobalNetworkPolicy does not protect the namespace blog",
     "The namespace new is kept out of the mesh",
+    "The namespace true is not in the mesh",
   ]);
 });

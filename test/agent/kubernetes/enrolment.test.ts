@@ -6,14 +6,14 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { AgentConfig } from "../../../agent/config/config.ts";
 import { readBridgeSettings } from "../../../agent/kubernetes/bridge/settings.ts";
 import { enrolNode, NodeRights } from "../../../agent/kubernetes/enrolment.ts";
-import { agentNameOf, isBridgeOf } from "../../../agent/kubernetes/installation.ts";
+import { agentNameOf, isBridgeOf, trustEntries } from "../../../agent/kubernetes/installation.ts";
 import { isLabel } from "../../../core/names.ts";
 import { issueCertificate } from "../../../core/trust/certificate.ts";
 import type { Credentials } from "../../../membership/trust/credentials.ts";
 import type { TrustLoop } from "../../../membership/trust/trust-loop.ts";
 import { HostFiles } from "../../../transport/identity/host-files.ts";
 import { KeySigner, newSeed } from "../../../transport/identity/signing.ts";
-import { json, scriptedServer } from "../../transport/kubernetes/scripted-server.ts";
+import { json, type Step, scriptedServer } from "../../transport/kubernetes/scripted-server.ts";
 
 test("every node has two names of its own, and neither is a bridge's", () => {
   const long = "x".repeat(60);
@@ -38,20 +38,40 @@ test.each([
   expect(() => readBridgeSettings({ ...env, [name]: value })).toThrow(`${name} must be`);
 });
 
-test("a node with a valid certificate starts while the API server is down", async () => {
+const root = new KeySigner(newSeed());
+
+/** Starts a node that has a valid certificate. */
+async function restart(...steps: Step[]) {
   const dataDir = mkdtempSync(join(tmpdir(), "grapevine-node-"));
   onTestFinished(() => rmSync(dataDir, { recursive: true }));
-  const [files, root] = [new HostFiles(dataDir), new KeySigner(newSeed())];
+  const files = new HostFiles(dataDir);
   const { id } = new KeySigner(files.ensureSeed());
   const subject = { trustDomain: "example.org", name: "east-n1-a", zone: "", region: "" };
   const validity = { notBefore: Date.now(), notAfter: Date.now() + 600_000, serial: "01" };
   const certificate = issueCertificate({ ...subject, ...validity, peer: id, services: [] }, root);
   const lists = { anchors: [root.id], distrusted: [], seeds: [], histories: [] };
   files.writeTrust({ id, trustDomain: "example.org", certificate, issuer: undefined, ...lists });
-  const { api } = await scriptedServer(json({}, 503));
+  const { api, asked } = await scriptedServer(...steps);
   const place = { cluster: "east", namespace: "grapevine-system", node: "n1", slot: 0 };
-  const options = { ...place, api, tokenFile: "", logger: pino({ enabled: false }) };
+  const onNewRoot = vi.fn();
+  const options = { ...place, api, tokenFile: "", logger: pino({ enabled: false }), onNewRoot };
   expect(await enrolNode({ dataDir } as AgentConfig, options)).toEqual({ cluster: "east" });
+  return { asked, onNewRoot };
+}
+
+const publishing = ({ id }: KeySigner) =>
+  json({ data: trustEntries({ trustDomain: "example.org", roots: [id] }) });
+
+test("a node with a valid certificate starts while the API server is down, and checks the root later", async () => {
+  const other = new KeySigner(newSeed());
+  const { onNewRoot } = await restart(json({}, 503), json({}, 503), publishing(other));
+  expect(onNewRoot).not.toHaveBeenCalled();
+  await vi.waitFor(() => expect(onNewRoot).toHaveBeenCalledOnce(), { timeout: 20_000 });
+});
+
+test("a node does not start with a stored certificate before a new installation has a root", async () => {
+  const { asked } = await restart(json({}, 404), publishing(root));
+  expect(asked).toHaveLength(2);
 });
 
 test("a node renews until its certificate covers its pods", async () => {

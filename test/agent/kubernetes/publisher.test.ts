@@ -58,7 +58,12 @@ function createMesh() {
     const settings = { cluster, readsSecrets: true, gatewayAddresses: [], nowMs: 0 };
     const selected = select(
       Map.groupBy(all, ({ kind }) => kind),
-      { ...settings, addressOf: ignore, admissions: new Set([all[0]?.metadata.uid ?? ""]) },
+      {
+        ...settings,
+        addressOf: ignore,
+        hasInstances: () => true,
+        admissions: new Set([all[0]?.metadata.uid ?? ""]),
+      },
     );
     const kinds = new Set(Object.keys(API_VERSIONS).filter((kind) => kind !== absentKind));
     const publisher = new Publisher(access, cluster, pino({ enabled: false }));

@@ -1,7 +1,9 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import type { ClusterObject, Fields } from "../../../agent/kubernetes/bridge/cluster-objects.ts";
+import { refusedPolicies, unservedGateways } from "../../../agent/kubernetes/bridge/refusals.ts";
 import {
+  type Selected,
   type SelectionOptions,
   select,
   titleOfSource,
@@ -52,6 +54,7 @@ function selected(objects: readonly ClusterObject[], options: Partial<SelectionO
       readsSecrets: true,
       gatewayAddresses: [],
       addressOf: () => undefined,
+      hasInstances: (service) => service === "shop/hosted",
       nowMs: Date.parse(CREATED),
       ...options,
     },
@@ -177,4 +180,82 @@ test("a policy says so if its namespace is labelled, but kept out", () => {
     reason: "NamespaceNotEnrolled",
     message: expect.stringContaining("needs the label grapevine.dev/plugin-policies=replaced"),
   });
+});
+
+describe("notes about Services", () => {
+  const selector = { app: "web" };
+  const ports = [{ port: 80 }];
+  const services = [
+    objectOf("Service shop/web", { ports, selector }),
+    objectOf("Service shop/sticky", { ports, selector, sessionAffinity: "ClientIP" }),
+    objectOf("Service shop/db", { ports, selector, clusterIP: "None" }),
+    objectOf("Service shop/alias", { type: "ExternalName" }),
+    objectOf("Service shop/manual", { ports }),
+    objectOf("Service shop/hosted", { ports }),
+    objectOf("Service shop/bare", { selector }),
+    objectOf("Service shop/other", { selector, ports: [{ port: 81 }] }),
+    objectOf("Service plain/out", { ports, selector }),
+  ];
+  const notesOf = (object: ClusterObject) => selected([object, ...services])[0]?.notes;
+  const refOf = (key: string) => {
+    const [name, namespace] = key.split("/").reverse();
+    return { group: "", kind: "Service", name, ...(namespace && { namespace }), port: 80 };
+  };
+
+  test.each([
+    ["web", "hosted", undefined],
+    ["sticky", "web", "calls of shop/sticky: its sessionAffinity: ClientIP"],
+    ["db", "web", "calls of shop/db: it is headless"],
+    ["alias", "web", "calls of shop/alias: it is an ExternalName"],
+    ["nope", "web", "calls of shop/nope: the cluster has no such Service"],
+    ["plain/out", "web", "calls of plain/out: its namespace is not in the mesh"],
+    ["web", "plain/out", "no instance of plain/out: its namespace is not in the mesh"],
+    ["web", "alias", "no instance of shop/alias: it is an ExternalName"],
+    ["web", "bare", "no instance of shop/bare: it lists no TCP port"],
+    ["web", "other", "the Service shop/other has no TCP port 80"],
+    ["web", "manual", "no instance of shop/manual: it has no selector"],
+  ])("of a route from %s to %s", (parent, backend, note) => {
+    const spec = { parentRefs: [refOf(parent)], rules: [{ backendRefs: [refOf(backend)] }] };
+    expect(notesOf(objectOf("HTTPRoute shop/route", spec))).toEqual(
+      note === undefined ? [] : [expect.stringContaining(note)],
+    );
+  });
+
+  test("of a policy whose target is left to kube-proxy", () => {
+    const spec = { targetRefs: [{ name: "sticky" }, { name: "web" }], allow: [{ from: ["*"] }] };
+    expect(notesOf(objectOf("AccessPolicy shop/all", spec))).toEqual([
+      expect.stringContaining("does not carry pods' calls of shop/sticky"),
+    ]);
+  });
+});
+
+test("the verdict learns of policies that are not in force, but not of a drill that has ended", () => {
+  const drill = { targetRefs: [{ name: "web" }], abort: 503, expires: "1m" };
+  const objects = [
+    objectOf("AccessPolicy shop/good", { allow: [{ from: ["shop/web"] }] }),
+    objectOf("AccessPolicy shop/typo", { alow: [] }),
+    objectOf("RateLimit plain/outside", {}),
+    objectOf("Fault shop/over", drill),
+  ];
+  const outcomes = selected(objects, { nowMs: Date.parse(CREATED) + 120_000 });
+  expect(refusedPolicies(outcomes.flatMap((each) => each ?? []))).toMatchObject([
+    { title: "AccessPolicy shop/typo is not in force as written", isCritical: true },
+    { title: "RateLimit plain/outside is not in force as written", isCritical: false },
+  ]);
+});
+
+test.each([
+  [
+    "no live agent with the label gateway=true has",
+    "node-restriction.kubernetes.io/grapevine-gateway",
+  ],
+  ["listen EACCES: permission denied :::80", "gateways.lowPorts"],
+])("a Gateway of which the mesh says '%s' names the cluster's remedy", (message, remedy) => {
+  const outcome = selected([gatewayOf("shop/edge")])[0] as Selected;
+  const conditions = [{ type: "Programmed", status: "False", reason: "Any", message } as const];
+  const status = statusPatchOf(outcome, { conditions }, 0) ?? {};
+  expect(unservedGateways([outcome])).toEqual([]);
+  expect(unservedGateways([{ ...outcome, source: { ...outcome.source, status } }])).toMatchObject([
+    { title: "Gateway shop/edge is not served", reason: expect.stringContaining(remedy) },
+  ]);
 });

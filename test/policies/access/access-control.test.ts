@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import type { ArrivedHead } from "../../../core/inbound/inbound-policy.ts";
+import type { PolicyDocument } from "../../../core/policy.ts";
 import type { NodeId, ServiceKey } from "../../../core/types.ts";
 import { AccessControl } from "../../../policies/access/access-control.ts";
 import { accessPolicy } from "./fixture.ts";
@@ -42,5 +43,48 @@ describe("the access control of an agent", () => {
     expect(reports).toEqual(["true GET /v1 from shop/job: false"]);
     control.compile([]);
     expect(control.selects(ORDERS)).toBe(false);
+  });
+});
+
+describe("Services that lead to one port of a pod", () => {
+  const instances = {
+    "shop/orders/a": { 80: 8080 },
+    "shop/admin/a": { 80: 8080 },
+    "shop/v1/a": { 81: 8080, 90: 9090 },
+  };
+  const only = (name: string, from: string, more = {}) =>
+    accessPolicy({ targetRefs: [{ name }], allow: [{ from: [`shop/${from}`] }], ...more }, name);
+  const reports: string[] = [];
+  const admitted = (policies: PolicyDocument[], name = "v1", port = 81) => {
+    const control = new AccessControl(({ service, verdict }) =>
+      reports.push(`${service} ${verdict.isAdmitted}`),
+    );
+    reports.length = 0;
+    control.setPods([{ instances } as never]);
+    control.compile(policies);
+    const service = `shop/${name}` as ServiceKey;
+    return ["web", "ops", "job"].filter((account) => {
+      const caller = `spiffe://example.org/ns/shop/sa/${account}`;
+      const request = { service, instance: "a", port, peer: "n" as NodeId, caller, head: TCP };
+      const refusal = control.selects(service) ? control.check(request) : undefined;
+      expect(control.reconsider(request)?.message).toBe(refusal?.message);
+      return refusal === undefined;
+    });
+  };
+
+  it("admit no more through one without a policy than through the others", () => {
+    expect(admitted([only("orders", "web")])).toEqual(["web"]);
+    expect(admitted([only("orders", "web"), only("admin", "ops")])).toEqual(["web", "ops"]);
+    expect(admitted([only("orders", "web"), only("v1", "job", { dryRun: true })])).toEqual(["web"]);
+  });
+
+  it("follow their own policy if they have one, and leave other ports open", () => {
+    expect(admitted([only("orders", "web"), only("v1", "job")])).toEqual(["job"]);
+    expect(admitted([only("orders", "web")], "v1", 90)).toHaveLength(3);
+  });
+
+  it("count for a dry run", () => {
+    expect(admitted([only("orders", "web", { dryRun: true })])).toHaveLength(3);
+    expect(reports).toEqual(["shop/orders true", "shop/orders false", "shop/orders false"]);
   });
 });

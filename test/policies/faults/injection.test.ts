@@ -56,6 +56,13 @@ describe("an injected fault", () => {
     mesh.expectQuiet(10);
   });
 
+  it("knows an instance by the name of its pod", () => {
+    const { faults } = troubled({ abort: 503, instances: ["db-1"] });
+    const strikes = (pod: string) =>
+      faults.faultAt(instance("x", "n1", { tags: { pod } })) !== undefined;
+    expect([strikes("db-1"), strikes("db-2")]).toEqual([true, false]);
+  });
+
   it("with headers strikes one user on every attempt, and ejects nothing for the others", () => {
     const headers = [{ name: "X-User", type: "RegularExpression", value: "test-\\d+" }];
     const { mesh, faults } = troubled({ abort: 503, headers });

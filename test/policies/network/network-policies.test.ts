@@ -21,7 +21,7 @@ const podOf = (name: string, labels: object, instances = {}) =>
     name,
     namespace: "default",
     labels,
-    addresses: ["10.244.0.9"],
+    addresses: ["10.244.0.9", "fd00::9"],
     namedPorts: { http: 8080 },
     instances,
   }) as LocalPod;
@@ -41,6 +41,7 @@ interface Call {
   caller?: string;
   clusterOfCaller?: string;
   isInstancePod?: boolean;
+  families?: Record<string, string>;
 }
 
 /** A request from the first node, over a link, to an instance on the second. */
@@ -50,6 +51,7 @@ function answerTo(policy: NetworkPolicy, call: Call): string | number | null | u
     caller = "ns/default/sa/front",
     clusterOfCaller = "east",
     isInstancePod = true,
+    families = {},
   } = call;
   const [sender, receiver] = [0, 1].map(
     () =>
@@ -83,7 +85,11 @@ function answerTo(policy: NetworkPolicy, call: Call): string | number | null | u
   const callers = [podOf("front", { app: "front" }), podOf("batch", { app: "batch" })];
   sender.update({ ...common, cluster: clusterOfCaller, pods: callers });
   if (isInstancePod)
-    receiver.update({ ...common, cluster: "east", pods: [podOf("web-1", { app: "web" }, served)] });
+    receiver.update({
+      ...common,
+      cluster: "east",
+      pods: [{ ...podOf("web-1", { app: "web" }, served), families }],
+    });
   Object.assign(mesh.requests.options, { pods: sender });
   const create = mesh.requests.create.bind(mesh.requests);
   const user = { service: "default/front", isAuthenticated: true, pod };
@@ -123,6 +129,13 @@ it("applies egress rules to pods and to hosts", () => {
     "allows pod batch to call 10.0.0.2 on port 80",
   );
   expect(answerTo(toWeb, { pod: "deleted" })).toContain("the calling pod is gone");
+});
+
+it("matches a block only in the address family of the Service", () => {
+  const policy = policyOf({ ingress: [{ from: [{ ipBlock: { cidr: "::/0" } }] }] });
+  expect(answerTo(policy, { pod: "front" })).toBe(200);
+  expect(answerTo(policy, { pod: "front", families: { [WEB]: "IPv6" } })).toBe(200);
+  expect(answerTo(policy, { pod: "front", families: { [WEB]: "IPv4" } })).toContain("no ingress");
 });
 
 it("lets a pod call itself", () => {

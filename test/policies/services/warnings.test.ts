@@ -39,22 +39,44 @@ it.each([
   ["HTTPRoute", ["ParentIsTcp"]],
   ["TCPRoute", []],
 ])("judges a %s whose parent is registered as tcp", (kind, reasons) => {
-  const parent = { protocol: "tcp", instances: [{}] } as never;
+  const parent = { protocol: "tcp", instances: [{ tags: {} }] } as never;
   const warnings = serviceWarnings(route([to("v2")], { kind }), [], () => parent);
   expect(warnings.map(({ reason }) => reason)).toEqual(reasons);
 });
 
 it("warns of a tcp backend for a parent that takes requests", () => {
   const find = (key: string) =>
-    ({ protocol: key === "shop/v2" ? "tcp" : "http", instances: [{}] }) as never;
+    ({ protocol: key === "shop/v2" ? "tcp" : "http", instances: [{ tags: {} }] }) as never;
   const warnings = serviceWarnings(route([to("v2")], { kind: "TCPRoute" }), [], find);
   expect(warnings.map(({ reason }) => reason)).toEqual(["UnsupportedProtocol"]);
 });
 
 it("names the instances of a Fault that neither its target nor a backend has", () => {
   const find = (key: string) =>
-    ({ instances: [{ id: key === "shop/v2" ? "new" : "old" }] }) as never;
-  const fault = policy("Fault", ["orders"], { instances: ["old", "new", "typo"] });
+    ({ instances: [{ id: key === "shop/v2" ? "new" : "old", tags: { pod: "db-1" } }] }) as never;
+  const fault = policy("Fault", ["orders"], { instances: ["old", "new", "db-1", "typo"] });
   const [warning] = serviceWarnings(fault, [route([to("v2")])], find);
   expect(warning?.message).toMatch(/no instance typo;/);
+});
+
+it("warns of a Fault with headers for a service that has none", () => {
+  const fault = policy("Fault", ["orders"], { headers: [{ name: "x-user", value: "t" }] });
+  const reasons = (protocol: string) =>
+    serviceWarnings(fault, [], () => ({ instances: [{ protocol }] }) as never).map(
+      ({ reason }) => reason,
+    );
+  expect([reasons("tcp"), reasons("http")]).toEqual([["TargetIsTcp"], []]);
+});
+
+it.each([
+  ["10.0.0.1:80", 0],
+  ["10.0.0.2:80", 1],
+])("knows whether the parent's AccessPolicy covers a backend's pod at %s", (own, count) => {
+  const find = (key: string) => {
+    const address = key === "shop/v2" ? own : "10.0.0.1:80";
+    return {
+      instances: [{ agent: "a", address, tags: { "grapevine.dev/cluster": "k8s" } }],
+    } as never;
+  };
+  expect(serviceWarnings(route([to("v2")]), [ofParent], find)).toHaveLength(count);
 });

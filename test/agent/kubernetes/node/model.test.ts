@@ -155,6 +155,38 @@ describe("targets", () => {
     expect(plan(WEB, { routed: new Set(["shop/web"]) }).capture.targets).toHaveLength(1);
   });
 
+  it("give a Service back with its last route, unless it has had an instance", () => {
+    const routed = new Set(["shop/web"]);
+    const targetsAfter = (...steps: Partial<Inputs>[]) => {
+      const model = modelOf();
+      const adopted = steps.map((step) => plan(WEB, step, model).adopted).at(-1);
+      return [model, modelOf(1, adopted)].map((each) => plan(WEB, {}, each).capture.targets.length);
+    };
+    expect(targetsAfter({ routed }, { routed })).toEqual([0, 0]);
+    expect(targetsAfter({ routed }, { routed, view: offered }, { routed })).toEqual([1, 1]);
+  });
+
+  it("give a Service back that loses its selector, but not one that loses its bare host", () => {
+    const manual = { ...WEB, services: [service("web", { selector: {} })] };
+    const targetsAfter = (objects: Partial<Objects>, view: Inputs["view"]) => {
+      const model = modelOf();
+      plan(objects, { view }, model);
+      plan(manual, { view }, model);
+      return plan(manual, {}, model).capture.targets;
+    };
+    const hosted = viewOf({ h1: plan(WEB).instances.map((each) => ({ ...each, tags: {} })) });
+    expect(targetsAfter(WEB, offered)).toEqual([]);
+    expect(targetsAfter(manual, hosted)).toHaveLength(1);
+  });
+
+  it("say so if the guard of another Service shuts the callers of a sticky one out", () => {
+    const sticky = service("sticky", { selector: { app: "web" }, sessionAffinity: "ClientIP" });
+    const objects = { ...WEB, services: [service("web"), sticky] };
+    expect(plan(objects, { isGuarded: (key) => key === "shop/web" }).troubles).toMatchObject([
+      { title: "No pod can call shop/sticky" },
+    ]);
+  });
+
   it("leave session affinity to kube-proxy, and say so if that shuts callers out", () => {
     const objects = { ...WEB, services: [service("web", { sessionAffinity: "ClientIP" })] };
     expect(plan(objects, { view: offered })).toMatchObject({
