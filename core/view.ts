@@ -111,6 +111,14 @@ export interface ServiceView {
   readonly declaredPorts?: readonly number[];
 }
 
+/** The tag with the name of an instance's pod. */
+export const POD_TAG = "pod";
+
+/** The id of a pod's instance has a suffix that its callers do not know. */
+export function goesBy({ id, tags }: InstanceView, name: string): boolean {
+  return id === name || tags[POD_TAG] === name;
+}
+
 /** What a port speaks: the first instance that offers it decides, else the service. */
 export function protocolAt(
   service: ServiceView | undefined,

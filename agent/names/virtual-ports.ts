@@ -8,7 +8,7 @@ import { isOffered } from "../../core/dns/zone.ts";
 import { type MeshTarget, parseMeshHost } from "../../core/names.ts";
 import type { ServiceProtocol } from "../../core/types.ts";
 import type { InstanceView, MeshView } from "../../core/view.ts";
-import { portsOf } from "../../core/view.ts";
+import { goesBy, portsOf } from "../../core/view.ts";
 import { formatHostPort } from "../../transport/addresses.ts";
 import type { OpenServiceListener, ServiceListener } from "../listeners/service-listener.ts";
 import { Retry } from "../retry.ts";
@@ -194,7 +194,7 @@ export class VirtualPorts {
 
   #instancesOf({ service, instance }: MeshTarget): readonly InstanceView[] {
     const instances = this.#options.view().services.get(service)?.instances ?? [];
-    return instances.filter(({ id }) => instance === undefined || id === instance);
+    return instances.filter((each) => instance === undefined || goesBy(each, instance));
   }
 
   /** True if the instance runs on this host and has bound its service port on all addresses. */

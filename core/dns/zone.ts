@@ -4,7 +4,7 @@
  * router, and is usually not reachable from here.
  */
 import { isMeshHost, MESH_DOMAIN, type MeshTarget, meshHostOf, parseMeshHost } from "../names.ts";
-import { hasMeshName, type InstanceView, type MeshView } from "../view.ts";
+import { goesBy, hasMeshName, type InstanceView, type MeshView } from "../view.ts";
 import { type AddressBlock, reversedAddress, reverseZoneOf } from "./address-block.ts";
 import type { DnsResponse, Question, ResourceRecord, SoaData } from "./message.ts";
 
@@ -49,7 +49,7 @@ export function isOffered({ service, instance }: MeshTarget, view: MeshView): bo
   const found = view.services.get(service);
   if (found === undefined || !hasMeshName(found)) return false;
   if (found.protocol === "actor") return instance === undefined;
-  return instance === undefined || found.instances.some(({ id }) => id === instance);
+  return instance === undefined || found.instances.some((each) => goesBy(each, instance));
 }
 
 function answerApex({ name, type }: Question, view: MeshView): DnsResponse {
@@ -81,7 +81,7 @@ function splitService(name: string): { readonly host: string; readonly isService
 function locate(name: string, { service, instance }: MeshTarget, view: MeshView): ResourceRecord[] {
   const instances = view.services.get(service)?.instances ?? [];
   return instances
-    .filter(({ id, conflict }) => !conflict && (instance === undefined || id === instance))
+    .filter((each) => !each.conflict && (instance === undefined || goesBy(each, instance)))
     .flatMap((each) =>
       each.ports.map((port) => ({
         name,

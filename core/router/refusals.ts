@@ -4,7 +4,7 @@
  */
 import { GrapevineError } from "../errors.ts";
 import type { ServiceKey } from "../types.ts";
-import { type MeshView, protocolAt, type ServiceView } from "../view.ts";
+import { goesBy, type MeshView, protocolAt, type ServiceView } from "../view.ts";
 import type { CandidateQuestion, Tally } from "./candidates.ts";
 import type { ServiceState } from "./services.ts";
 
@@ -51,7 +51,9 @@ function misfit(
   speaks: boolean,
 ): GrapevineError | undefined {
   const { key } = state.view;
-  const meant = state.targets.filter((target) => named === undefined || target.id === named);
+  const meant = state.targets.filter(
+    (target) => named === undefined || goesBy(target.instance, named),
+  );
   if (meant.length === 0 && named !== undefined) {
     const known = listed(state.targets.map((target) => target.id));
     return new GrapevineError(

@@ -11,6 +11,7 @@ import type { Random } from "../../core/seams.ts";
 import type { AcceptStream, Carrier } from "../../core/stream/carrier.ts";
 import type { ServiceKey, WallMillis } from "../../core/types.ts";
 import type { InstanceView } from "../../core/view.ts";
+import { POD_TAG } from "../../core/view.ts";
 import { durationMs } from "../documents/duration.ts";
 import {
   endOf,
@@ -20,7 +21,6 @@ import {
 } from "../documents/injected-faults.ts";
 import { OWN_GROUP, problemsOf } from "../documents/kinds.ts";
 import { targetsOf } from "../documents/targets.ts";
-import { POD_TAG } from "../network/contract.ts";
 import { type Condition, headerConditions, headersFit } from "../routes/conditions.ts";
 
 export interface ActiveFault {

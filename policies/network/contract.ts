@@ -3,8 +3,6 @@ import type { LabelSelector, Labels } from "../documents/label-selector.ts";
 
 /** The tag by which an instance says that it is a pod of this cluster. */
 export const CLUSTER_TAG = "grapevine.dev/cluster";
-/** The tag with that pod's name. */
-export const POD_TAG = "pod";
 
 export interface NetworkPolicy {
   readonly metadata: { readonly namespace: string; readonly name: string };

@@ -4,13 +4,14 @@ import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { InstanceView, ServiceView } from "../../core/view.ts";
+import { POD_TAG } from "../../core/view.ts";
 import { isAccessPolicy } from "../access/access-table.ts";
 import type { Condition } from "../documents/condition.ts";
 import { groupedBy } from "../documents/policy-index.ts";
 import { targetsOf } from "../documents/targets.ts";
 import { isInjectedFault } from "../faults/injection.ts";
 import { isRateLimit } from "../limits/rate-limits.ts";
-import { CLUSTER_TAG, POD_TAG } from "../network/contract.ts";
+import { CLUSTER_TAG } from "../network/contract.ts";
 import { isRoute, Route } from "../routes/route.ts";
 import { backendsOf, declareServices, isService } from "./declarations.ts";
 

@@ -123,6 +123,7 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
     };
     expect(await duringCalls("upgrade", upgrade)).toEqual(NONE);
     expect((await agentPods(east)).filter((name) => before.includes(name))).toEqual([]);
+    await until(() => lab.run("n1", ["curl", "-fsS", "127.0.0.1:15000/metrics"]));
   });
 
   it("through `helm uninstall`, which leaves no rules behind", async () => {

@@ -60,7 +60,6 @@ export function configOfSlot(config: AgentConfig, slot: number): AgentConfig {
     linkBind: moved(config.linkBind),
     advertise: advertised(config.advertise),
     linkAdvertise: advertised(config.linkAdvertise),
-    admin: config.admin && moved(config.admin),
     httpProxy: config.httpProxy && moved(config.httpProxy),
     dns: config.dns && moved(config.dns),
   };

@@ -19,6 +19,7 @@ authority: cluster
 
 logLevel: info
 # Serves /metrics and the dashboard on the nodes' addresses, and not only on their loopback.
+# Agents have port 15000, and bridges 15020.
 exposeAdmin: false
 # Variables for agents and bridges, such as OTEL_EXPORTER_OTLP_ENDPOINT.
 env: {}

@@ -1,10 +1,15 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { asAsked, inMeshZone, parseKubernetesHost } from "../../../core/dns/kubernetes-names.ts";
+import {
+  asAsked,
+  inMeshZone,
+  kubernetesTarget,
+  parseKubernetesHost,
+} from "../../../core/dns/kubernetes-names.ts";
 import type { MeshView } from "../../../core/view.ts";
 
 const NAMES = { domain: "cluster.local", namespace: "shop" };
-const offered = { protocol: "http", instances: [{ id: "one" }] };
+const offered = { protocol: "http", instances: [{ id: "one", tags: { pod: "db-0" } }] };
 const VIEW = {
   services: new Map(["shop/web", "default/web"].map((key) => [key, offered])),
 } as unknown as MeshView;
@@ -66,4 +71,9 @@ describe("a question", () => {
       { ...record, name: "web" },
     ]);
   });
+});
+
+it("knows an instance by the name of its pod", () => {
+  const find = (pod: string) => kubernetesTarget(`${pod}.web.shop.svc`, NAMES, VIEW)?.instance;
+  expect([find("db-0"), find("db-1")]).toEqual(["db-0", undefined]);
 });

@@ -410,6 +410,15 @@ describe("a request that cannot be routed", () => {
     expect(refusal(mesh)).toMatchObject({ short: "no_instance", status: 503, executed: "no" });
   });
 
+  it("reaches the instance of a named pod that has the port", () => {
+    const ofPod = (id: string, pod: string, port: number) =>
+      instance(id, "n1", { tags: { pod }, ports: [port] });
+    const instances = [ofPod("a", "db-0", 80), ofPod("b", "db-1", 81), ofPod("c", "db-1", 80)];
+    const mesh = new RouterFixture(meshView(instances));
+    mesh.open(front({}, { destination: { ...web, kind: "mesh", instance: "db-1" } }));
+    expect(mesh.backends.last.instance).toBe("c");
+  });
+
   it("tells an HTTP client how to use a TCP service", () => {
     const mesh = new RouterFixture(meshView([instance("only", "n1", { protocol: "tcp" })]));
     const error = refusal(mesh);
