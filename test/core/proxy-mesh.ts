@@ -212,6 +212,7 @@ function viewOf(
       protocol,
       ports: PORTS,
       weight: 1,
+      tags: {},
       health: "passing",
       conflict: false,
     }));

@@ -186,6 +186,8 @@ describe.skipIf(lacksContainers())("capturing targets", () => {
       "second",
     );
     await host.until("ip netns exec pod nft list tables", /^$/);
+    // After a later capture, a connection that met such an entry would bypass the mesh.
+    await host.until("ip netns exec pod cat /proc/net/nf_conntrack 2>/dev/null || true", /^$/);
     expect(await from("other", `${CURL} 10.96.0.1`)).toBe("web to shop/sa/cart");
     await ask("second", "clear", {});
     expect(await host.run("nft list tables; ip netns exec other nft list tables")).not.toContain(

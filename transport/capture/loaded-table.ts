@@ -26,10 +26,12 @@ export class LoadedTable {
     this.#loaded = table;
   }
 
-  remove(): void {
+  /** Returns whether it was there. */
+  remove(): boolean {
     this.#loaded = undefined;
-    if (this.#run("list tables inet").includes(`inet ${this.#name}\n`))
-      this.#run(removal(this.#name));
+    const isThere = this.#run("list tables inet").includes(`inet ${this.#name}\n`);
+    if (isThere) this.#run(removal(this.#name));
+    return isThere;
   }
 
   #isPresent(): boolean {

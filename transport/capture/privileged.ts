@@ -1,5 +1,6 @@
 /** Everything that capture needs privileges for: entering namespaces, their sockets and their rules. */
 import { closeSync } from "node:fs";
+import { forgetConnections } from "./conntrack.ts";
 import {
   CAPTURE_PORT,
   FIRST_DNS_PORT,
@@ -59,7 +60,8 @@ export class Privileged {
     if (entered === undefined) return;
     this.#entered.delete(path);
     try {
-      entered.table.remove();
+      if (entered.table.remove() && this.#scope === "node")
+        within(entered.descriptor, forgetConnections);
     } finally {
       closeSync(entered.descriptor);
     }
