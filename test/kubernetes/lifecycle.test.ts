@@ -126,6 +126,25 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
     await until(() => lab.run("n1", ["curl", "-fsS", "127.0.0.1:15000/metrics"]));
   });
 
+  it("because the chart refuses changes that could never roll out", async () => {
+    const render = (...args: string[]) =>
+      east.helm(
+        "upgrade",
+        "grapevine",
+        CHART,
+        "-n",
+        SYSTEM,
+        "--reuse-values",
+        "--dry-run=server",
+        ...args,
+      );
+    for (const name of ["mesh", "trustDomain"]) {
+      await expect(render("--set", `${name}=other`)).rejects.toThrow("cannot change");
+    }
+    const onOneNode = await render("--set", "bridge.nodeSelector.kubernetes\\.io/hostname=n1");
+    expect(onOneNode).toMatch(/replicas: 1\n.*room for only 1 of 2 bridges/s);
+  });
+
   it("through `helm uninstall`, which leaves no rules behind", async () => {
     await rolledOut(east);
     expect((await duringCalls("uninstall", uninstall)).failures).toEqual([]);

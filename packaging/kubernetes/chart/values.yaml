@@ -7,6 +7,7 @@ image:
   pullSecrets: []
 
 # The mesh. It is equal in all its clusters, and is the setting `cluster` of its hosts.
+# An upgrade can change neither of these two.
 mesh: default
 trustDomain: cluster.local
 # This cluster: a DNS label of at most 20 characters, unique in the mesh.
@@ -38,6 +39,7 @@ agent:
   resources: { requests: { cpu: 100m, memory: 256Mi } }
 
 bridge:
+  # One for each node at most.
   replicas: 2
   nodeSelector: { kubernetes.io/os: linux }
   tolerations: []

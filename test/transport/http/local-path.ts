@@ -122,6 +122,7 @@ function viewOf({ targets, protocols, ports }: Offered): MeshView {
       protocol,
       ports,
       weight: 1,
+      tags: {},
       health: "passing",
       conflict: false,
     }));

@@ -57,3 +57,33 @@ metadata: { name: {{ $name }}{{ if eq $kind "Role" }}, namespace: {{ $namespace 
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: {{ $kind }}, name: {{ $name }} }
 subjects: [{ kind: ServiceAccount, name: {{ $name }}, namespace: {{ $namespace }} }]
 {{- end }}
+
+{{/* Bridges use ports of their nodes, so a second one would wait forever in a cluster of one. */}}
+{{- define "grapevine.bridges" -}}
+{{- $usable := 0 }}
+{{- range $node := (lookup "v1" "Node" "" "").items }}
+  {{- $fits := not $node.spec.unschedulable }}
+  {{- range $key, $value := $.Values.bridge.nodeSelector }}
+    {{- if ne (get ($node.metadata.labels | default dict) $key) $value }}{{ $fits = false }}{{ end }}
+  {{- end }}
+  {{- range $node.spec.taints }}
+    {{- $passes := or (eq .effect "PreferNoSchedule") (regexMatch "^(node[.]kubernetes[.]io|grapevine[.]dev)/" .key) }}
+    {{- if not (or $passes $.Values.bridge.tolerations) }}{{ $fits = false }}{{ end }}
+  {{- end }}
+  {{- if $fits }}{{ $usable = add1 $usable }}{{ end }}
+{{- end }}
+{{- min .Values.bridge.replicas ($usable | default .Values.bridge.replicas) }}
+{{- end }}
+
+{{/* New agents with another of these could never join the running ones. While no bridge is ready, a mistake may be corrected. */}}
+{{- define "grapevine.refuseChanges" -}}
+{{- $fixed := dict "GRAPEVINE_CLUSTER" "mesh" "GRAPEVINE_KUBERNETES_TRUST_DOMAIN" "trustDomain" }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "grapevine-bridge" }}
+  {{- range ternary (first .spec.template.spec.containers).env list (not (empty .status.readyReplicas)) }}
+    {{- $key := get $fixed .name }}
+    {{- if and $key (ne (toString .value) (get $.Values $key)) }}
+      {{- fail (printf "%s is %s and cannot change; uninstall, and delete the namespace %s first" $key .value $.Release.Namespace) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}

@@ -66,7 +66,8 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels: {{ include "grapevine.labels" "bridge" }}
 spec:
-  replicas: {{ .Values.bridge.replicas }}
+  replicas: {{ include "grapevine.bridges" . }}
+  {{- include "grapevine.refuseChanges" . }}
   podManagementPolicy: Parallel
   selector:
     matchLabels: {{ include "grapevine.labels" "bridge" }}
