@@ -48,7 +48,6 @@ function facts(record: DecisionRecord): string {
       : [`key "${key}" prefers ${record.preference.join(", ") || "no instance"}`]),
     ...(settings ? [`as ${settings} says`] : []),
     ...(record.dataPolicy ? [`redacted by DataPolicy ${record.dataPolicy}`] : []),
-    ...(record.clientEndMs ? [`the client closed after ${formatMs(record.clientEndMs)}`] : []),
     ...(errorMessage === null ? [] : [`because ${errorMessage}`]),
     ...(executed === null ? [] : [`executed: ${executed}`]),
     ...(notRetried === null ? [] : [`not retried: ${notRetried}`]),

@@ -99,7 +99,7 @@ async function dispatch(
       agent = opened;
       detach = join(opened, client);
       if (client.destroyed) return reset(opened);
-      client.once("close", () => client.readableEnded || reset(opened));
+      client.once("close", (hadError) => (hadError || !client.readableEnded) && reset(opened));
     }
     agent.write(head, "latin1");
     if (request?.bodyBytes === undefined) return void join(client, agent);
@@ -193,11 +193,15 @@ function join(from: Socket, to: Socket): () => void {
     if (hadError || !from.readableEnded) reset(to);
   };
   if (from.destroyed) reset(to);
+  // Once a socket has ended, only a further write reveals that its peer has answered data with a reset.
+  const checkReset = () => to.readableEnded && to.writable && to.write("");
   from.once("close", onClose).pipe(to);
-  return () => from.off("close", onClose).unpipe(to);
+  from.on("data", checkReset);
+  return () => from.off("close", onClose).off("data", checkReset).unpipe(to);
 }
 
 function reset(socket: Socket): void {
-  if (socket.connecting || socket.writableEnded || socket instanceof TLSSocket) socket.destroy();
+  const isEnding = socket.writableEnded && !socket.writableFinished;
+  if (socket.connecting || isEnding || socket instanceof TLSSocket) socket.destroy();
   else if (!socket.destroyed) socket.resetAndDestroy();
 }

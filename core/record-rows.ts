@@ -73,7 +73,6 @@ export function isOrdinary(record: DecisionRecord): boolean {
     record.named === null &&
     record.notRetried === null &&
     record.headMs !== null &&
-    record.clientEndMs === null &&
     record.outcome === "answered" &&
     record.error === null &&
     record.errorMessage === null &&
@@ -178,7 +177,6 @@ export function readRecord(
     requestBytes: number(6),
     responseBytes: number(7),
     headMs: number(8),
-    clientEndMs: null,
     outcome: "answered",
     status: number(9),
     grpcStatus: values[at + 20] as number | null,

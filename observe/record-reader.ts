@@ -90,7 +90,6 @@ export const readRecord = row<DecisionRecord>({
   requestBytes: or(number, 0),
   responseBytes: or(number, 0),
   headMs: orNull(number),
-  clientEndMs: orNull(number),
   outcome: or(word, "answered"),
   status: or(number, 0),
   grpcStatus: orNull(number),

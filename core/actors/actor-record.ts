@@ -76,7 +76,6 @@ export function actorRecord(
     requestBytes: 0,
     responseBytes: 0,
     headMs: null,
-    clientEndMs: null,
     outcome:
       error === undefined || isRejection(error)
         ? "answered"

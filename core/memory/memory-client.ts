@@ -23,17 +23,12 @@ import { writeFields } from "../stream/chunk-writer.ts";
 import { FLAG_END, FLAG_TRAILERS, FLAG_UNSIZED } from "../stream/frames.ts";
 import type { Exchange, ExchangeObserver } from "./exchange.ts";
 
-export interface ClientExchange extends Exchange {
-  /** Closes the client's side, as of an HTTP/1 connection. The response may still arrive. */
-  halfClose(): void;
-}
-
 /** Throws if the request head cannot be written as HTTP. */
 export function openExchange(
   requests: Requests,
   front: OutboundRequest,
   observer: ExchangeObserver,
-): { readonly exchange: ClientExchange; readonly requestId: string } {
+): { readonly exchange: Exchange; readonly requestId: string } {
   const client = new MemoryClient(requests, front, observer);
   return { exchange: client, requestId: client.start() };
 }
@@ -47,7 +42,7 @@ interface Part {
   readonly trailers: RawHeaders | undefined;
 }
 
-class MemoryClient implements ClientExchange, Caller {
+class MemoryClient implements Exchange, Caller {
   readonly #requests: Requests;
   readonly #head: RequestHead;
   readonly #observer: ExchangeObserver;
@@ -104,10 +99,6 @@ class MemoryClient implements ClientExchange, Caller {
   endBody(trailers: RawHeaders): void {
     this.#trailers ??= trailers;
     this.#flush();
-  }
-
-  halfClose(): void {
-    this.#request.onClientEnd();
   }
 
   cancel(reason: GrapevineError): void {

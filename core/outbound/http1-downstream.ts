@@ -58,6 +58,8 @@ const LINGER_MS = 2_000;
 const LINGER_SLOW_MS = 60_000;
 const UNREAD_BODY_MS = 5_000;
 const HALF_OPEN_TUNNEL_MS = 60_000;
+/** A client that closes sooner has not given up: it has half-closed, or wants no response. */
+const WAITED_MS_MIN = 5;
 /** The next sweep sets the deadline of an idle connection. Most get another request before that. */
 const SINCE_NOW = 0;
 
@@ -544,8 +546,9 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
       case "asking":
         if (!this.#body.isDone) this.destroy();
         else if (this.#deadline === Number.POSITIVE_INFINITY) {
-          this.#request?.onClientEnd();
           this.#wait(this.#context.limits.halfCloseGraceMs);
+          const hasWaited = (this.#request?.ageMs ?? 0) >= WAITED_MS_MIN;
+          if (hasWaited) this.#reply?.probe(this.#requests.options.clock);
         }
         return;
       case "connecting":

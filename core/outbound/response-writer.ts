@@ -13,10 +13,15 @@ import { type Asked, encodeFailure } from "../http/failure.ts";
 import { removeFields } from "../http/field-lines.ts";
 import { head, REFUSED } from "../http/head.ts";
 import type { RequestHead } from "../http/message.ts";
+import type { Clock } from "../seams.ts";
 import type { Conn } from "../sockets.ts";
 import { BodyWriter } from "../stream/body-writer.ts";
 import { FLAG_END, FLAG_UNSIZED } from "../stream/frames.ts";
+import type { Millis } from "../types.ts";
 
+/** Later, the listener's sweep checks. */
+const RESET_CHECK_MS = { min: 4, max: 128 };
+const FIRST_BYTE = literal("H");
 const CHUNKED = literal("Transfer-Encoding: chunked\r\n");
 const NO_LENGTH = literal("Content-Length: 0\r\n");
 const CLOSE = literal("Connection: close\r\n");
@@ -27,6 +32,14 @@ const REQUEST_ID = literal("grapevine-request-id: ");
 /** Writes the field by which a client finds the record of its request. Returns the offset after its line. */
 export function writeRequestId(id: string | undefined, to: number): number {
   return endLine(writeText(id ?? "", writeLiteral(REQUEST_ID, to)));
+}
+
+/** On loopback, the reset is there at once. From other hosts it takes a round trip. */
+function watchForReset(conn: Conn, clock: Clock, pauseMs: number): void {
+  if (conn.isClosed) return;
+  conn.checkReset();
+  if (pauseMs > RESET_CHECK_MS.max) return;
+  clock.at((clock.now() + pauseMs) as Millis, () => watchForReset(conn, clock, 2 * pauseMs));
 }
 
 const spares = new ObjectPool<ResponseWriter>();
@@ -45,6 +58,8 @@ export class ResponseWriter implements Asked {
   #conn!: Conn;
   /** The protocol that the client has asked for. */
   #upgrade = "";
+  /** Of the next head, which `probe` has sent already. */
+  #earlyBytes = 0;
   readonly #body = new BodyWriter();
 
   /** `parsed`: the parsed head of the request. */
@@ -58,6 +73,7 @@ export class ResponseWriter implements Asked {
     reply.awaitsBody = request.expectContinue;
     reply.hasHead = reply.isKeptAlive = false;
     reply.#conn = conn;
+    reply.#earlyBytes = 0;
     reply.#upgrade = request.upgrade ?? "";
     reply.#body.begin(BODY_NONE, 0);
     return reply;
@@ -72,6 +88,17 @@ export class ResponseWriter implements Asked {
   /** The body ends with the connection. */
   get isUntilClose(): boolean {
     return this.#body.kind === BODY_UNTIL_CLOSE;
+  }
+
+  /**
+   * Finds out whether a client that has ended its input still reads, by sending the byte with which every
+   * head begins. One that is gone answers with a reset.
+   */
+  probe(clock: Clock): void {
+    if (this.hasHead || this.#earlyBytes > 0) return;
+    this.#write(writeLiteral(FIRST_BYTE, SCRATCH));
+    this.#earlyBytes = 1;
+    watchForReset(this.#conn, clock, RESET_CHECK_MS.min);
   }
 
   /** Forwards the 1xx head in SCRATCH. */
@@ -149,6 +176,8 @@ export class ResponseWriter implements Asked {
   }
 
   #write(end: number): void {
-    this.#conn.write(SCRATCH, end - SCRATCH);
+    const at = SCRATCH + this.#earlyBytes;
+    this.#earlyBytes = 0;
+    this.#conn.write(at, end - at);
   }
 }

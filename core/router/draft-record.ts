@@ -109,7 +109,6 @@ function blankRecord(): Draft<DecisionRecord> {
     requestBytes: 0,
     responseBytes: 0,
     headMs: null,
-    clientEndMs: null,
     outcome: "failed",
     status: 0,
     grpcStatus: null,

@@ -302,12 +302,6 @@ export class Request implements StreamEnd, CarrierWaiter {
     this.#stream?.take(bytes, isThrough);
   }
 
-  /** The client has closed its side of the connection: it has either given up, or still waits. */
-  onClientEnd(): void {
-    if (this.#isDone || this.#isHeadForwarded) return;
-    this.#record.clientEndMs ??= this.#now() - this.#startedAt;
-  }
-
   /** Gives the request up; nothing is heard of it any more. */
   cancel(reason: GrapevineError): void {
     if (this.#rest !== undefined) {
@@ -330,6 +324,10 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   get removesHeaders(): boolean {
     return this.#attempts.privacy.removesHeaders;
+  }
+
+  get ageMs(): number {
+    return this.#now() - this.#startedAt;
   }
 
   get isDone(): boolean {

@@ -31,8 +31,6 @@ const EXACT_LOADS = 16;
 const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"];
 /** A request with more distinct callees than this says little about their order. */
 const CALLEES_MAX = 16;
-/** A client that closes its side this soon after its request still waits for the response. */
-const HALF_CLOSE_MS_MAX = 5;
 
 function sampleOf(ms: readonly number[], size: number): Sample {
   const sorted = Float64Array.from(ms).sort();
@@ -160,13 +158,6 @@ function isModelled({ record: { kind, destination, traceparent } }: Sent): boole
   return kind === "actor" ? traceparent !== null : kind === "http" && destination === "mesh";
 }
 
-/** An agent goes on with a request after its client has closed, but the caller has stopped waiting. */
-function asCallerSaw(call: Sent): Sent {
-  const { clientEndMs } = call.record;
-  if (clientEndMs === null || clientEndMs < HALF_CLOSE_MS_MAX) return call;
-  return { ...call, record: { ...call.record, durationMs: clientEndMs, outcome: "canceled" } };
-}
-
 /** Of the last `lastMs`, or of as much as both buffers reach back. */
 export function profileOf(
   visits: Kept<Visit>,
@@ -181,7 +172,7 @@ export function profileOf(
     visits.isFull ? earliest(visits.items.map(({ atMs, ms }) => atMs + ms)) : 0,
     sent.isFull ? earliest(sent.items.map(({ record }) => endOf(record))) : 0,
   );
-  const calls = withServices(visits.items, sent.items.filter(isModelled).map(asCallerSaw));
+  const calls = withServices(visits.items, sent.items.filter(isModelled));
   const recent = calls.filter(({ record }) => endOf(record) >= fromMs);
   // The calls of a request that began earlier may have been dropped.
   const served = join(visits.items, calls).filter(({ atMs }) => atMs >= fromMs);

@@ -6,9 +6,8 @@ import { GrapevineError } from "../../core/errors.ts";
 import type { RawHeaders, ResponseHead } from "../../core/http/message.ts";
 import { fieldValue, NO_FIELDS } from "../../core/http/syntax.ts";
 import { ACTOR_CALL_TIMEOUT_MS } from "../../core/limits.ts";
-import type { ExchangeObserver } from "../../core/memory/exchange.ts";
-import { type ClientExchange, openExchange } from "../../core/memory/memory-client.ts";
-import { CONNECTION_LIMITS } from "../../core/outbound/client-context.ts";
+import type { Exchange, ExchangeObserver } from "../../core/memory/exchange.ts";
+import { openExchange } from "../../core/memory/memory-client.ts";
 import { SeededRandom } from "../../core/random.ts";
 import type { GatewayEntry, OutboundRequest } from "../../core/router/front.ts";
 import type { ServiceKey } from "../../core/types.ts";
@@ -23,11 +22,6 @@ import type { Done, Flight } from "./flight.ts";
 export const KEY_FIELD = "x-flight";
 export const ACTOR_METHOD = "call";
 const GAVE_UP = new GrapevineError("canceled", "the caller gave up");
-/**
- * An HTTP/1 client gives up by closing, which looks like a half-close. So its agent goes on until the
- * grace period is over, which it checks four times per period.
- */
-const CLOSE_NOTICED_US = CONNECTION_LIMITS.halfCloseGraceMs * (1 + 1 / 8) * 1_000;
 const TIMEOUTS = ["deadline_exceeded", "idle_timeout"];
 /** Indexes of a flight's draws. */
 const DRAW = { write: 1, hot: 5, key: 6 };
@@ -94,16 +88,10 @@ export class Calls {
     if (service?.protocol === "actor") return callActor(agent, service, flight, done);
     const exchange = this.#open(agent, flight, done);
     exchange.endBody(NO_FIELDS);
-    const cancel = () => exchange.cancel(GAVE_UP);
-    if (this.#templateOf(agent, call).isGrpc) return cancel;
-    return () => {
-      exchange.halfClose();
-      const { world } = agent.fleet;
-      world.plan(world.now + CLOSE_NOTICED_US, agent.lane, "application", cancel);
-    };
+    return () => exchange.cancel(GAVE_UP);
   }
 
-  #open(agent: SimAgent, flight: Flight, done: Done): ClientExchange {
+  #open(agent: SimAgent, flight: Flight, done: Done): Exchange {
     const { call, key, parent } = flight;
     const { destination, user, authority, headers, isGrpc } = this.#templateOf(agent, call);
     const isWrite = isGrpc || drawFloat(key, DRAW.write) < call.writes;

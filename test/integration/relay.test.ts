@@ -1,5 +1,7 @@
 /** The relay of `grapevine run`, for programs that send no credentials to their proxy. */
 import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
@@ -48,6 +50,29 @@ describe.runIf(process.platform === "linux" && !isMissing("curl"))("a relay", ()
       ),
     ]);
   });
+
+  it.each(["agent", "direct"] as const)(
+    "tells the agent when a client gives up (others: %s)",
+    async (outside) => {
+      const reasons: string[] = [];
+      const agentLike = createServer({ allowHalfOpen: true }, (socket) => {
+        socket.on("error", ({ message }) => reasons.push(message)).resume();
+        socket.once("data", () => socket.write("HTTP/1.1 200 Connection Established\r\n\r\n"));
+        socket.once("end", () => {
+          socket.write("H");
+          const check = setInterval(() => socket.write(""), 10);
+          socket.once("close", () => clearInterval(check));
+        });
+      });
+      await once(agentLike.listen(0, "127.0.0.1"), "listening");
+      const { port } = agentLike.address() as AddressInfo;
+      using relay = await openRelay(`http://shop.job:x@127.0.0.1:${port}`, () => {}, outside);
+      const curl = ["-s", "-m", "0.5", "--noproxy", "", "-x", relay.url, "http://one.mesh/"];
+      await promisify(execFile)("curl", curl).catch(() => {});
+      await expect.poll(() => reasons.join(), { timeout: 20_000 }).toMatch(/EPIPE|ECONNRESET/);
+      agentLike.close();
+    },
+  );
 
   /** Answers with the request's target, its login to a proxy, and the length of its body. */
   const outsideServer = () =>

@@ -1,6 +1,5 @@
 /** The model of applications, against what arithmetic says. */
 import { describe, expect, it } from "vitest";
-import type { DecisionRecord } from "../../core/record.ts";
 import { run } from "../../rehearsal/run.ts";
 import { orderOf, play } from "./fixture.ts";
 
@@ -64,20 +63,6 @@ describe("a service", () => {
     });
     expect(all.requests * (1 - Number(all.errors))).toBeLessThan(20 * 33);
     expect(Object.keys(causes).join()).toMatch(/web: (overloaded|waiting for a worker)/);
-  });
-
-  it.each([
-    ["http", 800],
-    ["grpc", 300],
-  ])("that speaks %s is waited for until %i ms after its client left at 300", (protocol, ms) => {
-    const records: DecisionRecord[] = [];
-    const text = mesh(
-      `web: { hosts: [a], time: 800ms, protocol: ${protocol} }`,
-      "to: web, rate: 1, timeout: 300ms",
-    );
-    const { all } = play(text, {}, { onJoined() {}, onRecord: (_, each) => records.push(each) });
-    expect(all.errors).toBe(1);
-    expect(records[0]?.durationMs).toBeCloseTo(ms, -2);
   });
 
   it("fails with a call that it needs, and the cause names where that began", () => {

@@ -59,7 +59,6 @@ export function decisionRecord(changes: Partial<DecisionRecord>): DecisionRecord
     requestBytes: 0,
     responseBytes: 0,
     headMs: null,
-    clientEndMs: null,
     outcome: "answered",
     status: 200,
     grpcStatus: null,

@@ -261,8 +261,20 @@ describe("connections that end early", () => {
     gone.socket.end();
     await gone.until(({ isClosed }) => isClosed);
     await eventually(() => rig.canceled.length === 1);
-    const { clientEndMs, durationMs } = rig.path.records.at(-1) ?? {};
-    expect(clientEndMs).toBeLessThanOrEqual(Number(durationMs) - 199);
+  });
+
+  it("tells a client that has given up from one that half-closes late, without the grace period", async () => {
+    const answers: (() => void)[] = [];
+    await rig.serve("web", (_request, response) => answers.push(() => response.end("here")));
+    const { port } = await rig.listen({ limits: { halfCloseGraceMs: 3_600_000 } });
+    const [half, gone] = [new RawClient(port).send(GET("/")), new RawClient(port).send(GET("/"))];
+    await eventually(() => answers.length === 2);
+    await new Promise((resolve) => setTimeout(resolve, 20));
+    half.socket.end();
+    gone.socket.destroy();
+    await eventually(() => rig.canceled.length === 1);
+    for (const answer of answers) answer();
+    expect(await half.untilEnd()).toMatch(/^HTTP\/1.1 200 OK\r\n.*here$/s);
   });
 
   it("cancels a silent response whose client was gone before it began", async () => {
