@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { MANIFEST_FILE } from "../../packaging/kubernetes/manifest.ts";
 import { TOOLS_IMAGE } from "./images.ts";
 import { AGENT_IMAGE, type Host, until } from "./lab.ts";
-import { agentPods, CHART, ensureMesh, findings, rolledOut, SYSTEM } from "./mesh.ts";
+import { agentPods, CHART, ensureMesh, findings, grapevine, rolledOut, SYSTEM } from "./mesh.ts";
 import { east, HAS_NO_LAB, IS_LONG, lab } from "./shared-lab.ts";
 import {
   allReady,
@@ -164,6 +164,8 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
       await east.kubectl("apply", "-f", `${CHART}/crds`);
       await east.apply(manifest);
       await rolledOut(east);
+      // The nodes may hold certificates of an earlier installation, whose root went with its namespace.
+      await until(async () => /bridge-0 +alive/.test(await grapevine(east, "n1", "members")));
       await whenGuarded();
     });
     afterEach(remove);
