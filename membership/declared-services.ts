@@ -14,11 +14,9 @@ import {
 type Services = ReadonlyMap<ServiceKey, ServiceView>;
 
 interface Declared {
-  readonly declaration: ServiceDeclaration;
-  /** Tells whether a later declaration is the same. */
-  readonly text: string;
-  /** By the registered instance, so that an unchanged one keeps its object identity. */
-  readonly instances: WeakMap<InstanceView, InstanceView>;
+  declaration: ServiceDeclaration;
+  /** By the registered instance, so that an unchanged one keeps its object identity. Most services need none. */
+  instances: WeakMap<InstanceView, InstanceView> | undefined;
 }
 
 const LABEL_CHARS_MAX = 63;
@@ -37,13 +35,14 @@ export class DeclaredServices {
     this.#selecting = new Map();
     for (const declaration of declarations) {
       const { key, selector } = declaration;
-      const text = JSON.stringify(declaration);
       const known = former.get(key);
-      if (known?.text !== text) this.#changed.add(key);
-      this.#declared.set(
-        key,
-        known?.text === text ? known : { declaration, text, instances: new WeakMap() },
-      );
+      if (known !== undefined && isSame(known.declaration, declaration)) {
+        known.declaration = declaration;
+        this.#declared.set(key, known);
+      } else {
+        this.#changed.add(key);
+        this.#declared.set(key, { declaration, instances: undefined });
+      }
       if (selector === undefined) continue;
       const source = sourceOf(declaration);
       const selecting = this.#selecting.get(source) ?? [];
@@ -99,6 +98,10 @@ export class DeclaredServices {
   }
 }
 
+function isSame(one: ServiceDeclaration, other: ServiceDeclaration): boolean {
+  return one === other || JSON.stringify(one) === JSON.stringify(other);
+}
+
 /** The service that the selector names, or else its namespace. */
 function sourceOf({ key, selector }: ServiceDeclaration): string {
   const app = selector?.["app"];
@@ -151,12 +154,9 @@ function qualifiedId({ service, id }: InstanceView): string {
 }
 
 /** The instance as a member of the declared service. */
-function adopt(
-  { declaration, instances }: Declared,
-  instance: InstanceView,
-  id: string,
-): InstanceView {
-  const known = instances.get(instance);
+function adopt(declared: Declared, instance: InstanceView, id: string): InstanceView {
+  const { declaration } = declared;
+  const known = declared.instances?.get(instance);
   if (known?.id === id) return known;
   const isOwn = instance.service === declaration.key;
   const ports = new Map<number, number>();
@@ -176,7 +176,7 @@ function adopt(
     ports: [...ports.keys()],
     registered,
   };
-  instances.set(instance, adopted);
+  declared.instances = (declared.instances ?? new WeakMap()).set(instance, adopted);
   return adopted;
 }
 

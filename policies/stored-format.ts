@@ -3,7 +3,7 @@
  * does not know, so protection that a release would ignore keeps that release from starting.
  */
 import { serviceKey } from "../core/names.ts";
-import type { PolicyDocument } from "../core/policy.ts";
+import type { PolicyDocument, PolicyKey } from "../core/policy.ts";
 import { isRecord } from "../core/trust/fields.ts";
 import { fieldsAt, valueAt } from "./documents/fields.ts";
 import { METHODS } from "./documents/filters.ts";
@@ -57,6 +57,19 @@ export function storedFormatOf(documents: readonly PolicyDocument[]): StoredForm
     }
   }
   return { format: needed, reasons: [...reasons].sort() };
+}
+
+/**
+ * Leaves out the Services of which no version has a selector. A cluster has thousands, and the format is
+ * determined for each write.
+ */
+export function decidingFormat<Version extends PolicyKey & { readonly object: unknown }>(
+  versions: readonly Version[],
+): Version[] {
+  const selects = ({ object }: Version) =>
+    isRecord(object) && isRecord(object["spec"]) && object["spec"]["selector"] !== undefined;
+  const names = new Set(versions.filter(selects).map(({ name }) => name));
+  return versions.filter((version) => !isService(version) || names.has(version.name));
 }
 
 /** Every object of a kind, or those in which a value at `field` passes `test`. */

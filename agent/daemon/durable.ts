@@ -8,9 +8,9 @@ import type { PolicyDocument } from "../../core/policy.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
 import { PolicyStore } from "../../membership/policies/policy-store.ts";
-import { type PolicyStatement, readPolicy } from "../../membership/policies/statement.ts";
+import { readKeptPolicy } from "../../membership/policies/statement.ts";
 import type { KnownPeer, StoredState } from "../../node/contract.ts";
-import { FORMAT_MAX, storedFormatOf } from "../../policies/stored-format.ts";
+import { decidingFormat, FORMAT_MAX, storedFormatOf } from "../../policies/stored-format.ts";
 import type { AgentState } from "../../transport/storage/contract.ts";
 import type { PolicyFormats } from "../../transport/storage/policy-table.ts";
 import type { RegistrationStore } from "../registrations/store.ts";
@@ -20,16 +20,13 @@ const REASONS_MAX = 20;
 
 /** `tell` receives a line for the log whenever the objects that prevent a rollback change. */
 export function policyFormats(tell: (message: string) => void): PolicyFormats {
-  const parsed = new WeakMap<Uint8Array, PolicyStatement | string>();
   let told = "";
   const of = (messages: readonly Uint8Array[]) => {
     // Replaced versions are deleted later than their successors are stored.
     const store = new PolicyStore();
-    for (const message of messages) {
-      const statement = parsed.get(message) ?? readPolicy(message);
-      parsed.set(message, statement);
-      if (typeof statement !== "string" && store.noveltyOf(statement) === "new")
-        store.put(statement);
+    const statements = messages.map(readKeptPolicy).filter((each) => typeof each !== "string");
+    for (const statement of decidingFormat(statements)) {
+      if (store.noveltyOf(statement) === "new") store.put(statement);
     }
     const inForce = [...store.objects()].map(([current]) => current as PolicyDocument);
     const { format, reasons } = storedFormatOf(inForce);

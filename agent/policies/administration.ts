@@ -20,7 +20,7 @@ import {
   acceptPolicy,
   nextVersion,
   type PolicyStatement,
-  readPolicy,
+  readKeptPolicy,
   readSigned,
   signPolicy,
   validateSigner,
@@ -318,7 +318,7 @@ export class PolicyAdministration {
     }
     const mistake = draft.object === null ? undefined : mistakeInSigned(draft.object);
     if (mistake !== undefined) throw new GrapevineError("policy_invalid", `${what}: ${mistake}`);
-    const statement = readPolicy(acceptPolicy(bytes, wall(), certificate, signer));
+    const statement = readKeptPolicy(acceptPolicy(bytes, wall(), certificate, signer));
     const refusal = typeof statement === "string" ? statement : replica.validate(statement);
     if (refusal !== undefined) throw new GrapevineError("forbidden", `${what}: ${refusal}`);
     return statement as PolicyStatement;

@@ -19,7 +19,7 @@ import { decodePolicyPacket, encodePolicyPacket } from "./packets.ts";
 import { type Excess, excessOf } from "./policy-limits.ts";
 import { PolicyStore } from "./policy-store.ts";
 import { ReadableVersions } from "./readable-versions.ts";
-import { type PolicyStatement, readPolicy, validatePolicy } from "./statement.ts";
+import { type PolicyStatement, readKeptPolicy, validatePolicy } from "./statement.ts";
 
 export interface PolicyReplicaOptions {
   readonly random: Random;
@@ -79,6 +79,7 @@ export class PolicyReplica {
   #expectedUntil: Millis | undefined;
   #compareAt: Millis | undefined;
   #documents: readonly PolicyDocument[] | undefined;
+  #enforced: readonly PolicyDocument[] | undefined;
 
   constructor(options: PolicyReplicaOptions) {
     this.#options = options;
@@ -88,10 +89,11 @@ export class PolicyReplica {
 
   /** Every object in force, as far as possible in a version that this agent can read. */
   enforced(): readonly PolicyDocument[] {
-    return [...this.store.objects()].flatMap(([current]) => {
+    this.#enforced ??= [...this.store.objects()].flatMap(([current]) => {
       const statement = current && (this.#readable.find(current) ?? current);
       return statement !== undefined && isDocument(statement) ? [statement] : [];
     });
+    return this.#enforced;
   }
 
   /** Every object in force. */
@@ -121,12 +123,13 @@ export class PolicyReplica {
 
   /** Loads a message that was persisted before the last stop; returns false if it is obsolete. */
   restore(message: Uint8Array): boolean {
-    const statement = readPolicy(message);
+    const statement = readKeptPolicy(message);
     if (typeof statement === "string") return false;
     const novelty = this.store.noveltyOf(statement);
     if (novelty !== "new" && novelty !== "replaced") return false;
     const replaced = novelty === "new" ? this.store.put(statement) : [statement];
     this.#documents = undefined;
+    this.#enforced = undefined;
     return !this.#obsolete(statement, replaced).includes(statement);
   }
 
@@ -298,7 +301,7 @@ export class PolicyReplica {
     for (const message of messages) {
       // Decoded messages are views into the packet; copy them so that storing one does not retain
       // it all.
-      const statement = readPolicy(new Uint8Array(message));
+      const statement = readKeptPolicy(new Uint8Array(message));
       const problem =
         typeof statement === "string" ? statement : this.#obstacle(statement, now, wall);
       if (problem === undefined && typeof statement !== "string") {
@@ -336,6 +339,7 @@ export class PolicyReplica {
     out.persist(statement.hash, statement.message);
     for (const { hash } of this.#obsolete(statement, replaced)) out.persist(hash, undefined);
     this.#documents = undefined;
+    this.#enforced = undefined;
     this.#isChanged = true;
   }
 

@@ -133,6 +133,15 @@ export function readPolicy(message: Uint8Array): PolicyStatement | string {
   };
 }
 
+const keptStatements = new WeakMap<Uint8Array, PolicyStatement | string>();
+
+/** Like readPolicy, for bytes that never change. All who keep them share one statement. */
+export function readKeptPolicy(message: Uint8Array): PolicyStatement | string {
+  const statement = keptStatements.get(message) ?? readPolicy(message);
+  keptStatements.set(message, statement);
+  return statement;
+}
+
 const TOO_LARGE = `larger than ${DOCUMENT_BYTES_MAX} bytes; split the object`;
 
 /** A statement signed by an operator, before an agent accepts it. */

@@ -8,7 +8,16 @@ interface Problem {
   readonly message: string;
 }
 
+const problems = new WeakMap<object, Problem | undefined>();
+
+/** A status asks once for each parent, and a bridge asks for every status again and again. */
 export function validateRoute(route: Route): Problem | undefined {
+  const { object } = route.document;
+  if (!problems.has(object)) problems.set(object, findProblem(route));
+  return problems.get(object);
+}
+
+function findProblem(route: Route): Problem | undefined {
   const reason = "UnsupportedValue";
   const [problem] = problemsOf(route.document.object);
   if (problem !== undefined)

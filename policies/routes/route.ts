@@ -9,9 +9,15 @@ import type { BackendObject, ParentRef, RouteSpec, RuleSpec } from "./specs.ts";
 /** If routes of several kinds are attached to a port, only the first kind in this order applies. */
 export const ROUTE_KINDS = ["GRPCRoute", "HTTPRoute", "TLSRoute", "TCPRoute"] as const;
 
+export interface ServiceParent {
+  readonly service: ServiceKey;
+  readonly port: number | undefined;
+}
+
 export class Route {
   readonly document: PolicyDocument;
   readonly spec: RouteSpec;
+  #parents: readonly ServiceParent[] | undefined;
 
   constructor(document: PolicyDocument) {
     this.document = document;
@@ -28,11 +34,12 @@ export class Route {
     return `${kind} ${namespace}/${name}, rule ${this.rules[at]?.name ?? at + 1}`;
   }
 
-  parents(): readonly { readonly service: ServiceKey; readonly port: number | undefined }[] {
-    return (this.spec.parentRefs ?? []).flatMap((ref) => {
+  parents(): readonly ServiceParent[] {
+    this.#parents ??= (this.spec.parentRefs ?? []).flatMap((ref) => {
       const service = parentService(ref, this.document.namespace);
       return service === undefined ? [] : [{ service, port: ref.port }];
     });
+    return this.#parents;
   }
 }
 

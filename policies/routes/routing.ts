@@ -5,7 +5,6 @@
  * only recompiles the affected services, so that traffic splits of the others are not reset.
  */
 
-import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ExternalHosts } from "../../core/router/external-hosts.ts";
 import type { InstanceTls, RouteTable, Routing } from "../../core/router/routing.ts";
@@ -15,7 +14,7 @@ import type { ServiceDeclaration } from "../../core/view.ts";
 import { problemsOf } from "../documents/kinds.ts";
 import { BackendTls } from "../egress/backend-tls.ts";
 import { DeclaredHosts } from "../egress/declared-hosts.ts";
-import { backendsOf, declareServices, isService } from "../services/declarations.ts";
+import { backendsOf, declarationOf, declareServices, isService } from "../services/declarations.ts";
 import { isRoute, ROUTE_KINDS, Route } from "./route.ts";
 import type { ServiceSpec } from "./specs.ts";
 import { TABLES } from "./table.ts";
@@ -64,25 +63,14 @@ function winningKind(routes: readonly Route[]): (typeof ROUTE_KINDS)[number] | u
   return ROUTE_KINDS.find((kind) => routes.some(({ document }) => document.kind === kind));
 }
 
-/** The routes of one service. */
-class ServiceRoutes {
-  readonly documents: readonly PolicyDocument[];
-  readonly backends: readonly ServiceKey[];
+/** The tables of one service for all its callers. */
+class CallerTables {
   readonly #producers: PortTables;
   /** Keyed by the namespace of the routes, which is also that of the callers. */
   readonly #consumers = new Map<string, PortTables>();
 
   constructor(namespace: string, attachments: readonly Attachment[], random: Random) {
-    this.documents = attachments.map(({ route }) => route.document);
-    const backends = attachments.flatMap(({ route }) => backendsOf(route));
-    this.backends = [...new Set(backends.map(({ service }) => service))];
-    const groups = new Map<string, Attachment[]>([[namespace, []]]);
-    for (const attachment of attachments) {
-      const from = attachment.route.document.namespace;
-      const group = groups.get(from);
-      if (group === undefined) groups.set(from, [attachment]);
-      else group.push(attachment);
-    }
+    const groups = Map.groupBy(attachments, ({ route }) => route.document.namespace);
     this.#producers = new PortTables(groups.get(namespace) ?? [], random);
     groups.delete(namespace);
     for (const [from, group] of groups) this.#consumers.set(from, new PortTables(group, random));
@@ -97,10 +85,39 @@ class ServiceRoutes {
   }
 }
 
+/** The routes of one service. An agent calls few of a large mesh's services, so tables are compiled on demand. */
+class ServiceRoutes {
+  readonly attachments: readonly Attachment[];
+  readonly backends: readonly ServiceKey[];
+  readonly #service: ServiceKey;
+  readonly #random: Random;
+  #tables: CallerTables | undefined;
+
+  constructor(service: ServiceKey, attachments: readonly Attachment[], random: Random) {
+    this.attachments = attachments;
+    const backends = attachments.flatMap(({ route }) => backendsOf(route));
+    this.backends = [...new Set(backends.map(({ service }) => service))];
+    this.#service = service;
+    this.#random = random;
+  }
+
+  get tables(): CallerTables {
+    this.#tables ??= this.#compile();
+    return this.#tables;
+  }
+
+  #compile(): CallerTables {
+    const namespace = this.#service.slice(0, this.#service.indexOf("/"));
+    return new CallerTables(namespace, this.attachments, this.#random);
+  }
+}
+
+const NO_PORTS: readonly number[] = [];
+
 function http2Ports({ object }: PolicyDocument): readonly number[] {
   const { ports = [] } = (object["spec"] ?? {}) as ServiceSpec;
   const speaking = ports.filter(({ appProtocol }) => appProtocol === "kubernetes.io/h2c");
-  return speaking.map(({ port }) => port);
+  return speaking.length === 0 ? NO_PORTS : speaking.map(({ port }) => port);
 }
 
 export class CompiledRouting implements Routing {
@@ -121,22 +138,23 @@ export class CompiledRouting implements Routing {
     const attached = new Map<ServiceKey, Attachment[]>();
     for (const document of documents) {
       if (isService(document)) {
-        this.#declared.set(serviceKey(document.namespace, document.name), http2Ports(document));
+        this.#declared.set(declarationOf(document).key, http2Ports(document));
       }
       const route = isRoute(document) ? this.#understand(document, former) : undefined;
       for (const { service, port } of route?.parents() ?? []) {
-        const list = attached.get(service) ?? [];
-        attached.set(service, list);
-        list.push({ route: route as Route, port });
+        const attachment = { route: route as Route, port };
+        const list = attached.get(service);
+        // An empty array would grow to 17 items.
+        if (list === undefined) attached.set(service, [attachment]);
+        else list.push(attachment);
       }
     }
     for (const [service, attachments] of attached) {
       const known = former === undefined ? undefined : former.#services.get(service);
       const isSame =
-        known?.documents.length === attachments.length &&
-        attachments.every(({ route }, at) => known.documents[at] === route.document);
-      const namespace = service.slice(0, service.indexOf("/"));
-      const routes = isSame ? known : new ServiceRoutes(namespace, attachments, random);
+        known?.attachments.length === attachments.length &&
+        attachments.every(({ route }, at) => known.attachments[at]?.route === route);
+      const routes = isSame ? known : new ServiceRoutes(service, attachments, random);
       this.#services.set(service, routes);
       for (const backend of routes.backends) {
         if (backend === service) continue;
@@ -150,7 +168,7 @@ export class CompiledRouting implements Routing {
 
   /** The routes that apply to calls of the service. */
   routesOf(service: ServiceKey): readonly Route[] {
-    return this.#services.get(service)?.routes ?? [];
+    return this.#services.get(service)?.tables.routes ?? [];
   }
 
   /** The other services whose routes may send requests to this one. */
@@ -164,7 +182,7 @@ export class CompiledRouting implements Routing {
   }
 
   find(service: ServiceKey, port: number, namespace: string): RouteTable | undefined {
-    return this.#services.get(service)?.find(port, namespace);
+    return this.#services.get(service)?.tables.find(port, namespace);
   }
 
   isDeclared(service: ServiceKey): boolean {

@@ -5,10 +5,11 @@ import { isRecord } from "../../core/trust/fields.ts";
 import type { ServiceKey, ServiceProtocol } from "../../core/types.ts";
 import type { ServiceDeclaration } from "../../core/view.ts";
 import { backendOf } from "../routes/backends.ts";
-import type { Route } from "../routes/route.ts";
+import type { Route, ServiceParent } from "../routes/route.ts";
 import type { ServiceSpec } from "../routes/specs.ts";
 
 const HTTP_PORT = 80;
+const NONE: readonly never[] = [];
 const PROTOCOLS: Readonly<Record<string, ServiceProtocol>> = {
   GRPCRoute: "grpc",
   HTTPRoute: "http",
@@ -18,30 +19,60 @@ export function isService({ group, kind }: Pick<PolicyDocument, "group" | "kind"
   return group === "" && kind === "Service";
 }
 
+/** Each change of any policy declares all services again. Those that it leaves alone keep their identity. */
+const ofDocuments = new WeakMap<PolicyDocument, ServiceDeclaration>();
+const ofParents = new WeakMap<
+  ServiceParent,
+  { readonly before: ServiceDeclaration | undefined; readonly after: ServiceDeclaration }
+>();
+
 export function declareServices(
   services: Iterable<PolicyDocument>,
   routes: Iterable<Route>,
 ): readonly ServiceDeclaration[] {
   const declared = new Map<ServiceKey, ServiceDeclaration>();
   for (const document of services) {
-    const declaration = readService(document);
+    const declaration = declarationOf(document);
     declared.set(declaration.key, declaration);
   }
   for (const route of routes) {
-    const protocol = PROTOCOLS[route.document.kind] ?? "tcp";
-    for (const { service: key, port } of route.parents()) {
-      const known = declared.get(key) ?? blank(key);
-      // Requests are routed one by one as soon as any route can do that.
-      const isFirst = known.routedPorts.length + known.impliedPorts.length === 0;
-      declared.set(key, {
-        ...known,
-        protocol: isFirst || protocol !== "tcp" ? protocol : known.protocol,
-        routedPorts: union(known.routedPorts, port === undefined ? [] : [port]),
-        impliedPorts: union(known.impliedPorts, port === undefined ? impliedBy(route) : []),
-      });
+    for (const parent of route.parents()) {
+      const before = declared.get(parent.service);
+      let known = ofParents.get(parent);
+      if (known === undefined || known.before !== before) {
+        known = { before, after: withRoute(before ?? blank(parent.service), route, parent.port) };
+        ofParents.set(parent, known);
+      }
+      declared.set(parent.service, known.after);
     }
   }
   return [...declared.values()];
+}
+
+/** `document`: a Service. */
+export function declarationOf(document: PolicyDocument): ServiceDeclaration {
+  const known = ofDocuments.get(document);
+  if (known !== undefined) return known;
+  const declaration = readService(document);
+  ofDocuments.set(document, declaration);
+  return declaration;
+}
+
+function withRoute(
+  known: ServiceDeclaration,
+  route: Route,
+  port: number | undefined,
+): ServiceDeclaration {
+  const protocol = PROTOCOLS[route.document.kind] ?? "tcp";
+  // Requests are routed one by one as soon as any route can do that.
+  const isFirst = known.routedPorts.length + known.impliedPorts.length === 0;
+  return {
+    ...known,
+    protocol: isFirst || protocol !== "tcp" ? protocol : known.protocol,
+    routedPorts: port === undefined ? known.routedPorts : union(known.routedPorts, [port]),
+    impliedPorts:
+      port === undefined ? union(known.impliedPorts, impliedBy(route)) : known.impliedPorts,
+  };
 }
 
 /** The services to which the route sends requests, without its mirrors. */
@@ -61,9 +92,9 @@ function blank(key: ServiceKey): ServiceDeclaration {
     key,
     protocol: "http",
     selector: undefined,
-    ports: [],
-    routedPorts: [],
-    impliedPorts: [],
+    ports: NONE,
+    routedPorts: NONE,
+    impliedPorts: NONE,
   };
 }
 

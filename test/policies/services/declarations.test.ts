@@ -1,11 +1,14 @@
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { SeededRandom } from "../../../core/random.ts";
 import type { Millis, ServiceKey } from "../../../core/types.ts";
 import { portsOf, registeredPort } from "../../../core/view.ts";
 import { ViewBuilder } from "../../../membership/view.ts";
 import { isRoute, Route } from "../../../policies/routes/route.ts";
+import { CompiledRouting } from "../../../policies/routes/routing.ts";
 import { declareServices, isService } from "../../../policies/services/declarations.ts";
 import { content, instance, nodeId } from "../../membership/directory/directory-mesh.ts";
-import { route, to } from "../routes/fixture.ts";
+import { route, routing, to } from "../routes/fixture.ts";
 
 const SELF = nodeId("self");
 const NOW = 0 as Millis;
@@ -102,4 +105,28 @@ describe("a service without instances", () => {
     const orders = mesh()([], document)("orders");
     expect([orders?.protocol, orders && [...portsOf(orders)]]).toEqual([protocol, ports]);
   });
+});
+
+it("declares after any changes what a fresh start would, and keeps what has not changed", () => {
+  const all = [
+    service("orders", { ports: [{ port: 81 }] }),
+    service("other", { selector: { app: "orders" } }),
+    route([to("a")], { name: "any" }),
+    route([to("b")], { name: "grpc", kind: "GRPCRoute", port: 82 }),
+    route([to("c")], { name: "bytes", kind: "TCPRoute", port: 83 }),
+  ];
+  const random = new SeededRandom(1);
+  fc.assert(
+    fc.property(fc.array(fc.shuffledSubarray(all)), (steps) => {
+      let compiled = routing();
+      for (const documents of steps) {
+        compiled = new CompiledRouting(documents, random, compiled);
+        const { declarations } = compiled;
+        expect(declarations).toEqual(routing(...structuredClone(documents)).declarations);
+        const again = new CompiledRouting(documents, random, compiled).declarations;
+        expect(again.filter((each) => !declarations.includes(each))).toEqual([]);
+      }
+    }),
+    { seed: 1 },
+  );
 });
