@@ -107,7 +107,9 @@ export function outwardHosts(interfaces = networkInterfaces()): string[] {
   return Object.entries(interfaces)
     .filter(([name]) => name !== DNS_LINK)
     .flatMap(([name, entries = []]) =>
-      entries.map(({ address }) => {
+      entries.flatMap(({ address }) => {
+        // A node has one for each pod, and is asked every second; the lists below are slow.
+        if (address.startsWith("fe80:")) return [];
         const isUnlikely = INWARD.test(name) || isIn(LOCAL_SCOPE, address);
         return { address, rank: (isUnlikely ? 2 : 0) + (isIPv4(address) ? 0 : 1) };
       }),

@@ -4,9 +4,10 @@
  * id or header is consulted.
  */
 import { networkInterfaces } from "node:os";
+import { haveSameItems } from "../../core/collections/reuse.ts";
 import type { NetworkNamespace } from "../../transport/capture/contract.ts";
 import { isAddress, isPort } from "../../transport/capture/rules.ts";
-import type { CaptureTarget } from "../listeners/captured-targets.ts";
+import { type CaptureTarget, isSameTarget } from "../listeners/captured-targets.ts";
 import { Sequencer } from "../sequencer.ts";
 import { CapturedNamespace, type NamespaceSeams, problemOf } from "./captured-namespace.ts";
 import type { NamespaceState, WantedCapture } from "./wanted.ts";
@@ -34,7 +35,6 @@ export class Capture {
   #queued: Promise<void> | undefined;
   #targets: readonly CaptureTarget[] = [];
   #givenTargets: readonly CaptureTarget[] | undefined;
-  #targetsText = "";
   #targetsVersion = 0;
   /** Threads still know targets that are no longer captured. */
   #hasStaleTargets = false;
@@ -53,9 +53,9 @@ export class Capture {
     return this.#schedule();
   }
 
-  /** The namespaces that are mounted in a folder such as /run/netns. */
-  survey(folder: string): Promise<NetworkNamespace[]> {
-    return this.#options.parent.ask({ kind: "survey", folder });
+  /** The namespaces that are mounted in a folder such as /run/netns. Those at `known` paths are only listed. */
+  survey(folder: string, known: readonly string[] = []): Promise<NetworkNamespace[]> {
+    return this.#options.parent.ask({ kind: "survey", folder, known });
   }
 
   states(): NamespaceState[] {
@@ -151,8 +151,8 @@ export class Capture {
 
   async #setTargets(given: readonly CaptureTarget[]): Promise<void> {
     const { parent, tellTargets } = this.#options;
-    const text = given === this.#givenTargets ? this.#targetsText : JSON.stringify(given);
-    if (text === this.#targetsText) {
+    const former = this.#givenTargets;
+    if (former === given || (former !== undefined && haveSameItems(former, given, isSameTarget))) {
       this.#givenTargets = given;
       if (this.#hasStaleTargets) await tellTargets(this.#targets);
       this.#hasStaleTargets = false;
@@ -160,9 +160,10 @@ export class Capture {
     }
     // The parent would refuse all because of one.
     const targets = given.filter(({ address, port }) => isAddress(address) && isPort(port));
+    // After a failure, it is not known which targets the threads have.
+    this.#givenTargets = undefined;
     // Until the rules have changed, connections arrive for the former targets, too.
-    const ends = new Set(targets.map(({ address, port }) => `${address} ${port}`));
-    const stale = this.#targets.filter(({ address, port }) => !ends.has(`${address} ${port}`));
+    const stale = withoutEndsOf(this.#targets, targets);
     this.#hasStaleTargets = stale.length > 0;
     await tellTargets([...stale, ...targets]);
     await parent.ask({
@@ -171,7 +172,6 @@ export class Capture {
     });
     this.#givenTargets = given;
     this.#targets = targets;
-    this.#targetsText = text;
     this.#targetsVersion += 1;
   }
 
@@ -201,6 +201,17 @@ export class Capture {
     await this.#options.parent.ask({ kind: "guard", addresses });
     this.#guardText = text;
   }
+}
+
+function withoutEndsOf(
+  targets: readonly CaptureTarget[],
+  others: readonly CaptureTarget[],
+): CaptureTarget[] {
+  const same = new Set(others);
+  const replaced = targets.filter((target) => !same.has(target));
+  if (replaced.length === 0) return [];
+  const ends = new Set(others.map(({ address, port }) => `${address} ${port}`));
+  return replaced.filter(({ address, port }) => !ends.has(`${address} ${port}`));
 }
 
 function hostAddresses(): string[] {

@@ -100,8 +100,10 @@ export function establishTrust(config: AgentConfig, stored: HostIdentity | undef
       };
     },
     refuseForeign: (workload) => {
-      const verdict = judgeOwn();
       const [namespace = "", name = ""] = workload.split("/");
+      // A node asks for each of its pods at each change, and judging its large certificate takes long.
+      if (credentials.own && maySpeakFor(credentials.own, namespace, name)) return;
+      const verdict = judgeOwn();
       if (!verdict.ok || maySpeakFor(verdict.certificate, namespace, name)) return;
       const { workloads, services } = verdict.certificate;
       const named = (workloads ?? services).join(", ") || "no workload";

@@ -2,10 +2,13 @@
 
 const FIRST_RETRY_MS = 100;
 const RETRY_MS_MAX = 5_000;
+const PAUSE_PER_RUN = 3;
 
 export class Reconciler {
   readonly #job: () => Promise<void>;
   readonly #onError: (error: Error) => void;
+  readonly #pauseMsMax: number;
+  #pausedUntil = 0;
   #running: Promise<void> | undefined;
   #retry: NodeJS.Timeout | undefined;
   #isWanted = false;
@@ -13,8 +16,12 @@ export class Reconciler {
   #failures = 0;
   #problem = "";
 
-  /** `onError` is not told of a failure that repeats the last one. */
-  constructor(job: () => Promise<void>, onError: (error: Error) => void) {
+  /**
+   * `onError` is not told of a failure that repeats the last one. With `pauseMsMax`, a run is followed by a pause
+   * of three times its length: a job that goes through a whole cluster would otherwise never rest.
+   */
+  constructor(job: () => Promise<void>, onError: (error: Error) => void, pauseMsMax = 0) {
+    this.#pauseMsMax = pauseMsMax;
     this.#job = job;
     this.#onError = onError;
   }
@@ -38,11 +45,15 @@ export class Reconciler {
 
   async #run(): Promise<void> {
     do {
+      const pauseMs = this.#pausedUntil - performance.now();
       // Requests of the same turn share one run.
-      await new Promise(setImmediate);
+      await new Promise((done) => (pauseMs > 0 ? setTimeout(done, pauseMs) : setImmediate(done)));
+      const startedAt = performance.now();
       clearTimeout(this.#retry);
       this.#isWanted = false;
       if (!this.#isStopped) await this.#attempt();
+      const now = performance.now();
+      this.#pausedUntil = now + Math.min(this.#pauseMsMax, PAUSE_PER_RUN * (now - startedAt));
     } while (this.#isWanted);
     this.#running = undefined;
   }

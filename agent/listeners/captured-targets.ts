@@ -1,5 +1,5 @@
 /** Where captured connections lead, by the address that their clients have dialled. Each thread has a copy. */
-import { isIPv6, SocketAddress } from "node:net";
+import { SocketAddress } from "node:net";
 import type { MeshTarget } from "../../core/names.ts";
 import type { FixedMode } from "../../core/outbound/destination.ts";
 import type { ServiceKey } from "../../core/types.ts";
@@ -19,6 +19,17 @@ export interface CaptureTarget {
   readonly isHttp: boolean;
 }
 
+export function isSameTarget(one: CaptureTarget, other: CaptureTarget): boolean {
+  return (
+    one.address === other.address &&
+    one.port === other.port &&
+    one.service === other.service &&
+    one.instance === other.instance &&
+    one.servicePort === other.servicePort &&
+    one.isHttp === other.isHttp
+  );
+}
+
 export type CaptureUpdate =
   | { readonly kind: "captureTargets"; readonly targets: readonly CaptureTarget[] }
   /** The addresses of names. All their ports are captured, and the mesh says what each speaks. */
@@ -27,15 +38,22 @@ export type CaptureUpdate =
 /** A port scan must not fill the memory. */
 const NAMED_MODES_MAX = 16_384;
 
+interface KnownCall extends CapturedCall {
+  readonly target: CaptureTarget;
+  /** The number of the last update that has listed it. */
+  listedBy: number;
+}
+
 export class CapturedTargets {
-  #targets = new Map<string, CapturedCall>();
+  readonly #targets = new Map<string, KnownCall>();
+  #updates = 0;
   #names = new Map<string, MeshTarget>();
   /** Connections to one destination share their mode, and with it what the router has learnt about it. */
   readonly #namedModes = new Map<string, FixedMode>();
 
   learn(update: CaptureUpdate): void {
     if (update.kind === "captureTargets") {
-      this.#targets = new Map(update.targets.map(entryOf));
+      this.#replaceTargets(update.targets);
       return;
     }
     this.#namedModes.clear();
@@ -64,6 +82,24 @@ export class CapturedTargets {
     }
     return { mode, isHttp: protocolAt(view.services.get(named.service), port) !== "tcp" };
   }
+
+  /** Targets that stay keep their mode. */
+  #replaceTargets(targets: readonly CaptureTarget[]): void {
+    this.#updates += 1;
+    for (const target of targets) {
+      const { address, port, service, instance, servicePort = port, isHttp } = target;
+      const key = `${canonical(address)} ${port}`;
+      const known = this.#targets.get(key);
+      if (known !== undefined && isSameTarget(known.target, target)) known.listedBy = this.#updates;
+      else {
+        const mode = { kind: "service", service, instance, port: servicePort } as const;
+        this.#targets.set(key, { mode, isHttp, target, listedBy: this.#updates });
+      }
+    }
+    for (const [key, { listedBy }] of this.#targets) {
+      if (listedBy !== this.#updates) this.#targets.delete(key);
+    }
+  }
 }
 
 /** What a name with this IPv4 address resolves to where there is only IPv6. */
@@ -71,12 +107,6 @@ export function ipv6AddressOfName(address: string): string {
   return canonical(`${NAMES_PREFIX_IPV6}${address}`);
 }
 
-function entryOf(target: CaptureTarget): [string, CapturedCall] {
-  const { address, port, service, instance, servicePort = port, isHttp } = target;
-  const mode = { kind: "service", service, instance, port: servicePort } as const;
-  return [`${canonical(address)} ${port}`, { mode, isHttp }];
-}
-
 function canonical(address: string): string {
-  return isIPv6(address) ? new SocketAddress({ address, family: "ipv6" }).address : address;
+  return address.includes(":") ? new SocketAddress({ address, family: "ipv6" }).address : address;
 }

@@ -134,6 +134,23 @@ describe.skipIf(lacksContainers())("capturing targets", () => {
     expect(await from("pod", `${CURL} 10.96.0.1`)).toContain("Failed to connect");
   });
 
+  it("changes the rules of many namespaces at once, and loads them anew where they are gone", async () => {
+    const names = Array.from({ length: 20 }, (_, at) => `idle-${at}`);
+    const inAll = (command: string) =>
+      host.run(`for name in ${names.join(" ")}; do ${command}; done`);
+    await inAll("ip netns add $name");
+    const idle = names.map((name) => ({ ...POD, name, path: `/run/netns/${name}` }));
+    await set({ namespaces: idle, targets: [web("10.96.0.1"), web("10.96.0.2")] });
+    await from("idle-7", "nft flush ruleset");
+    await set({ namespaces: idle, targets: [web("10.96.0.2"), web("10.96.0.3")] });
+    const listed = await inAll("ip netns exec $name nft list set inet grapevine ends4");
+    expect(listed.match(/10\.96\.0\.\d/g)?.sort()).toEqual(
+      ["10.96.0.2", "10.96.0.3"].flatMap((address) => names.map(() => address)),
+    );
+    await set({});
+    await inAll("ip netns delete $name");
+  });
+
   it("lets one bad target or namespace spoil no other", async () => {
     const namespaces = [POD, { ...POD, path: "/etc/passwd", name: "file" }];
     expect(

@@ -89,7 +89,8 @@ export type ParentRequest =
       readonly isIPv6: boolean;
     }
   | { readonly kind: "addresses"; readonly path: string }
-  | { readonly kind: "survey"; readonly folder: string };
+  /** Those at `known` paths are listed without addresses and cgroups. */
+  | { readonly kind: "survey"; readonly folder: string; readonly known?: readonly string[] };
 
 export type ToParent = ParentRequest & { readonly id: number };
 

@@ -1,7 +1,7 @@
 /** One table in one namespace. After the first load, only differences are sent. */
 import { randomInt } from "node:crypto";
 import { within } from "./namespaces.ts";
-import { runNftables } from "./nftables.ts";
+import { NftablesSession, runNftables } from "./nftables.ts";
 import { removal, type Table, tableChanges, wholeTable } from "./rules.ts";
 
 export class LoadedTable {
@@ -20,7 +20,7 @@ export class LoadedTable {
     const known = verify && !this.#isPresent() ? undefined : this.#loaded;
     const changes = known && tableChanges(known, table, this.#stamp);
     this.#loaded = undefined;
-    if (changes === undefined || (changes !== "" && this.#attempt(changes) === undefined)) {
+    if (changes === undefined || (changes !== "" && !this.#change(changes))) {
       this.#run(wholeTable(table, this.#stamp));
     }
     this.#loaded = table;
@@ -29,23 +29,38 @@ export class LoadedTable {
   /** Returns whether it was there. */
   remove(): boolean {
     this.#loaded = undefined;
-    const isThere = this.#run("list tables inet").includes(`inet ${this.#name}\n`);
-    if (isThere) this.#run(removal(this.#name));
-    return isThere;
+    try {
+      // Listing the tables of a node would read all chains of kube-proxy.
+      this.#run(`list set inet ${this.#name} stamp`);
+    } catch (error) {
+      if ((error as Error).message.includes("No such file or directory")) return false;
+      throw error;
+    }
+    this.#run(removal(this.#name));
+    return true;
   }
 
   #isPresent(): boolean {
-    const listed = this.#attempt(`list set inet ${this.#name} stamp`);
-    return listed?.includes(this.#stamp.toString(16)) === true;
+    try {
+      return this.#run(`list set inet ${this.#name} stamp`).includes(this.#stamp.toString(16));
+    } catch {
+      return false;
+    }
   }
 
-  /** Undefined if the commands fail. */
-  #attempt(commands: string): string | undefined {
-    try {
-      return this.#run(commands);
-    } catch {
-      return undefined;
-    }
+  /** False if the commands fail. */
+  #change(commands: string): boolean {
+    return within(this.#namespace, () => {
+      const session = new NftablesSession();
+      try {
+        session.run(commands);
+        return true;
+      } catch {
+        return false;
+      } finally {
+        session.closeSoon();
+      }
+    });
   }
 
   #run(commands: string): string {

@@ -67,14 +67,16 @@ export function processesByNamespace(): Map<number, string[]> {
   return found;
 }
 
-/** The namespaces that are mounted in a folder such as /run/netns. */
-export function surveyNamespaces(folder: string): NetworkNamespace[] {
-  const processes = processesByNamespace();
+/** The namespaces that are mounted in a folder such as /run/netns. Those at `known` paths are not entered. */
+export function surveyNamespaces(folder: string, known: ReadonlySet<string>): NetworkNamespace[] {
+  let processes: Map<number, string[]> | undefined;
   return (unlessGone(() => readdirSync(folder)) ?? []).flatMap((name) => {
     const path = join(folder, name);
     // The file appears before the namespace is mounted on it.
     if (!isNamespace(path)) return [];
+    if (known.has(path)) return { path, addresses: [], cgroups: [] };
     const described = unlessGone(() => {
+      processes ??= processesByNamespace();
       const cgroups = (processes.get(statSync(path).ino) ?? []).flatMap(
         (pid) => unlessGone(() => readFileSync(`/proc/${pid}/cgroup`, "utf8")) ?? [],
       );

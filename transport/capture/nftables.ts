@@ -7,9 +7,13 @@ import { loadKoffi } from "../koffi.ts";
 const LIBRARY = "libnftables.so.1";
 /** A message repeats the line that is at fault, which may list thousands of addresses. */
 const MESSAGE_CHARS_MAX = 200;
+/** Each takes 0.6 MB. */
+const CLOSING_MAX = 16;
+const CLOSE_DELAY_MS = 100;
 
 type Library = ReturnType<typeof load>;
 let loaded: Library | undefined;
+const closing: NftablesSession[] = [];
 
 /** Throws if the library is missing. */
 export function loadNftables(): Library {
@@ -56,6 +60,19 @@ export class NftablesSession {
   close(): void {
     this.#library.free(this.#context);
   }
+
+  /**
+   * Right after a deletion, closing blocks for about 15 ms, until the kernel has freed what was deleted. A
+   * change in all pods of a node would take seconds, during which a new pod would get no rules.
+   */
+  closeSoon(): void {
+    if (closing.length === 0) setTimeout(closeAll, CLOSE_DELAY_MS).unref();
+    if (closing.push(this) > CLOSING_MAX) closing.shift()?.close();
+  }
+}
+
+function closeAll(): void {
+  for (const session of closing.splice(0)) session.close();
 }
 
 export function runNftables(commands: string): string {

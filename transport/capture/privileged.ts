@@ -87,7 +87,7 @@ export class Privileged {
         return {};
       case "survey":
         this.#permit(this.#scope === "node", "listing namespaces");
-        return { value: surveyNamespaces(request.folder) };
+        return { value: surveyNamespaces(request.folder, new Set(request.known)) };
       default:
         return within(this.#enter(request.path).descriptor, () => handleWithin(request));
     }

@@ -37,7 +37,8 @@ export class ServiceIndex {
   readonly #byLabel: ReadonlyMap<string, readonly Service[]>;
 
   constructor(services: readonly Service[]) {
-    this.#byLabel = Map.groupBy(services, ({ metadata, spec }) => {
+    const selecting = services.filter(({ spec }) => spec.selector !== undefined);
+    this.#byLabel = Map.groupBy(selecting, ({ metadata, spec }) => {
       const [first = []] = Object.entries(spec.selector ?? {});
       return `${metadata.namespace} ${first.join("=")}`;
     });

@@ -1,8 +1,10 @@
 /** From the objects of a cluster and the state of the mesh to what a node should do. Pure. */
+
+import { haveSameItems, reusing } from "../../../core/collections/reuse.ts";
 import type { MeshView } from "../../../core/view.ts";
 import type { NetworkState } from "../../../policies/network/contract.ts";
 import type { WantedCapture, WantedNamespace } from "../../capture/wanted.ts";
-import type { CaptureTarget } from "../../listeners/captured-targets.ts";
+import { type CaptureTarget, isSameTarget } from "../../listeners/captured-targets.ts";
 import type { Registration } from "../../registrations/registration.ts";
 import { hasNetwork, inNamespaces, keyOf, type Pod, type Service, workloadOf } from "../objects.ts";
 import { type PodRights, rightsOf } from "../rights.ts";
@@ -18,7 +20,7 @@ import {
 } from "./instances.ts";
 import { mayBeOfPod, type Placement, place, type SurveyedNamespace } from "./placement.ts";
 import type { RouteProtocols } from "./route-protocols.ts";
-import { type Adopted, adopt, clusterTargets, headlessTargets, whyLeftAlone } from "./targets.ts";
+import { type Adopted, ClusterTargets, headlessTargets, whyLeftAlone } from "./targets.ts";
 import { shutOut, type Trouble, uncaptured, unoffered } from "./troubles.ts";
 
 export interface Inputs {
@@ -39,6 +41,7 @@ export interface Plan {
   readonly instances: readonly Registration[];
   readonly capture: WantedCapture;
   readonly adopted: Adopted;
+  readonly placement: Placement;
   readonly troubles: readonly Trouble[];
 }
 
@@ -53,32 +56,35 @@ interface Member {
 export class NodeModel {
   readonly #place: Place;
   #placement: Placement = new Map();
-  #adopted: Adopted;
+  readonly #clusterTargets: ClusterTargets;
   #targets: readonly CaptureTarget[] = [];
+  readonly #enrolled = reusing(inNamespaces<Service>);
+  readonly #index = reusing((services: readonly Service[]) => new ServiceIndex(services));
 
   /** `adopted`: from the last plan of an earlier agent. */
   constructor(where: Place, adopted: Adopted) {
     this.#place = where;
-    this.#adopted = adopted;
+    this.#clusterTargets = new ClusterTargets(adopted);
   }
 
   plan(inputs: Inputs): Plan {
-    const { objects, namespaces, isGuarded, protocols } = inputs;
-    const services = inNamespaces(objects.services, objects.namespaces);
+    const { objects, namespaces, isGuarded, protocols, view, routed } = inputs;
+    const services = this.#enrolled(objects.services, objects.namespaces);
     const enrolled = inNamespaces(objects.pods, objects.namespaces);
     this.#placement = place(namespaces, objects.pods, this.#placement);
     const found = new Set(this.#placement.values());
-    const index = new ServiceIndex(protocols ? services.map(protocols.asOffered) : services);
+    const index = this.#index(services);
     const members = enrolled.filter(hasNetwork).map((pod): Member => {
-      const own = index.of(pod);
+      const own = index.of(pod).map((service) => protocols?.asOffered(service) ?? service);
       const guarded = own.filter((service) => isGuarded(keyOf(service)));
       const ports = guarded.flatMap((service) => portsOf(pod, service).map(({ port }) => port));
       const isFound = found.has(pod.metadata.uid ?? "");
       return { pod, services: own, guardedPorts: distinct(ports), isFound };
     });
-    const selecting = [...new Set(members.flatMap((member) => member.services))];
+    const all = members.flatMap((member) => member.services);
+    const selecting = [...new Map(all.map((service) => [keyOf(service), service])).values()];
     const { instances, network } = this.#offer(members, inputs);
-    this.#updateTargets(protocols ? services.map(protocols.asDialled) : services, inputs);
+    this.#updateTargets(services, objects.services, view.services, view.leavers, routed, protocols);
     return {
       rights: rightsOf(
         members.map(({ pod }) => pod),
@@ -87,7 +93,8 @@ export class NodeModel {
       network,
       instances,
       capture: this.#capture(members, inputs),
-      adopted: this.#adopted,
+      adopted: this.#clusterTargets.adopted,
+      placement: this.#placement,
       troubles: [...podTroubles(enrolled, members), ...this.#serviceTroubles(selecting, inputs)],
     };
   }
@@ -115,18 +122,22 @@ export class NodeModel {
   }
 
   /** Targets that have not changed keep their identity, which saves comparing them for each pod. */
-  #updateTargets(services: readonly Service[], { objects, view, routed }: Inputs): void {
-    const adopted = adopt(services, view, routed, this.#adopted);
-    const targets = [
-      ...clusterTargets(services, adopted),
-      ...headlessTargets(services, objects.services, view, this.#place.cluster),
-    ];
-    // The first instance of a routed Service changes no target.
-    if (Object.keys(adopted).length !== Object.keys(this.#adopted).length) this.#adopted = adopted;
-    if (JSON.stringify(targets) === JSON.stringify(this.#targets)) return;
-    this.#adopted = adopted;
-    this.#targets = targets;
-  }
+  readonly #updateTargets = reusing(
+    (
+      services: readonly Service[],
+      all: readonly Service[],
+      offered: MeshView["services"],
+      leavers: MeshView["leavers"],
+      routed: ReadonlySet<string>,
+      protocols: RouteProtocols | undefined,
+    ) => {
+      const view = { services: offered, leavers };
+      const targets = this.#clusterTargets
+        .update(services, view, { routed, protocols })
+        .concat(headlessTargets(services, all, view, this.#place.cluster));
+      if (!haveSameItems(targets, this.#targets, isSameTarget)) this.#targets = targets;
+    },
+  );
 
   #capture(members: readonly Member[], inputs: Inputs): WantedCapture {
     const byUid = new Map(members.map((member) => [member.pod.metadata.uid, member]));

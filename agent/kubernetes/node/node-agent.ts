@@ -1,9 +1,11 @@
 /** Keeps the agent of a node in line with the plans of its model. */
 import { type FSWatcher, watch } from "node:fs";
+import { haveSameItems, reusing } from "../../../core/collections/reuse.ts";
 import type { PolicyDocument } from "../../../core/policy.ts";
 import type { MeshView } from "../../../core/view.ts";
 import type { Concern } from "../../../observe/report.ts";
 import type { NetworkState } from "../../../policies/network/contract.ts";
+import { isService } from "../../../policies/services/declarations.ts";
 import type { Capture } from "../../capture/capture.ts";
 import { isGuarded } from "../../capture/guarded.ts";
 import type { Registration } from "../../registrations/registration.ts";
@@ -13,7 +15,7 @@ import type { ClusterObjects, Objects } from "./cluster-objects.ts";
 import type { Place } from "./instances.ts";
 import { NodeModel, type Plan } from "./model.ts";
 import type { NodeFiles } from "./node-files.ts";
-import type { SurveyedNamespace } from "./placement.ts";
+import { mayBeOfPod, type Placement, type SurveyedNamespace } from "./placement.ts";
 import { RouteProtocols } from "./route-protocols.ts";
 import { type Adopted, routedServices } from "./targets.ts";
 import { platformTrouble, startedEarly, type Trouble, TroubleLog, unoffered } from "./troubles.ts";
@@ -57,9 +59,26 @@ export class NodeAgent {
   readonly #reconciler: Reconciler;
   readonly #troubles = new TroubleLog();
   readonly #watcher: FSWatcher;
-  readonly #interval = setInterval(() => this.#resurvey(), SURVEY_INTERVAL_MS).unref();
+  readonly #interval = setInterval(() => {
+    this.#isFullSurveyDue = true;
+    this.#resurvey();
+  }, SURVEY_INTERVAL_MS).unref();
   readonly #applied = { network: "", instances: "", adopted: {} as Adopted };
+  readonly #routes = reusing((policies: readonly PolicyDocument[]) => ({
+    routed: routedServices(policies),
+    protocols: new RouteProtocols(policies),
+  }));
+  #policies: readonly PolicyDocument[] = [];
+  /** Most policies of a large cluster are its Services, which the node reads from the cluster itself. */
+  readonly #withoutServices = reusing((all: readonly PolicyDocument[]) => {
+    const current = all.filter((document) => !isService(document));
+    if (!haveSameItems(current, this.#policies)) this.#policies = current;
+    return this.#policies;
+  });
   #namespaces: readonly SurveyedNamespace[] = [];
+  /** Only the periodic survey looks into these again, because a new pod causes a dozen surveys. */
+  #placed: Placement = new Map();
+  #isFullSurveyDue = true;
   /** The pods at the time of the last survey; undefined if another one is due. */
   #surveyedFor: Objects["pods"] | undefined;
   #refused: readonly Trouble[] = [];
@@ -121,20 +140,21 @@ export class NodeAgent {
   }
 
   async #reconcile(): Promise<void> {
-    const { capture, folder, rights } = this.#options;
+    const { rights } = this.#options;
     const objects = this.#options.objects.current;
     let troubles: readonly Trouble[] = [];
     try {
       if (objects === undefined) return;
       if (this.#surveyedFor !== objects.pods) {
         this.#surveyedFor = objects.pods;
-        this.#namespaces = await capture.survey(folder);
+        await this.#survey();
       }
       const startedAt = performance.now();
       // The pod of a namespace that has just appeared may have arrived meanwhile.
       const plan = this.#plan(this.#options.objects.current ?? objects);
       const pauseMs = (performance.now() - startedAt) / PLANNING_SHARE;
       this.#batchMs = Math.min(BATCH_MS_MAX, Math.max(BATCH_MS_MIN, pauseMs));
+      this.#placed = plan.placement;
       rights.require(plan.rights);
       this.#early ??= this.#findEarly(plan);
       await this.#apply(plan);
@@ -150,17 +170,28 @@ export class NodeAgent {
     }
   }
 
+  async #survey(): Promise<void> {
+    const { capture, folder } = this.#options;
+    // Only the names that runtimes draw at random never come back for another namespace.
+    const settled = this.#namespaces.filter(
+      ({ path, cgroups }) => this.#placed.has(path) && cgroups.length > 0 && mayBeOfPod(path),
+    );
+    const known = new Map(this.#isFullSurveyDue ? [] : settled.map((each) => [each.path, each]));
+    this.#isFullSurveyDue = false;
+    const found = await capture.survey(folder, [...known.keys()]);
+    this.#namespaces = found.map((each) => known.get(each.path) ?? each);
+  }
+
   #plan(objects: Objects): Plan {
     const { view, rights } = this.#options;
-    const policies = this.#options.policies();
+    const policies = this.#withoutServices(this.#options.policies());
     const access = this.#isGuarding ? policies.filter(({ kind }) => kind === "AccessPolicy") : [];
     return this.#model.plan({
       objects,
       isStale: this.#options.objects.problem !== "",
       namespaces: this.#namespaces,
       view: view(),
-      routed: routedServices(policies),
-      protocols: new RouteProtocols(policies),
+      ...this.#routes(policies),
       isGuarded: (service) => isGuarded(access, service),
       mayOffer: (service) => rights.mayOffer(service),
     });

@@ -2,6 +2,8 @@
  * A port that declares no protocol speaks that of the routes which name it: manifests for other
  * implementations of Gateway API rely on that. Pure.
  */
+
+import { haveSameItems } from "../../../core/collections/reuse.ts";
 import { serviceKey } from "../../../core/names.ts";
 import type { PolicyDocument } from "../../../core/policy.ts";
 import { BACKEND_TLS_KIND } from "../../../policies/documents/backend-tls.ts";
@@ -22,8 +24,8 @@ const DECLARED_BYTES = /^(?:tcp|tls)(?:-|$)/i;
 const DECLARED_TLS = /^(?:https|kubernetes\.io\/wss)(?:-|$)/i;
 
 export class RouteProtocols {
-  /** By service, then by port. */
-  readonly #named = new Map<string, Map<number, string>>();
+  /** By port, then by service: there are far fewer ports. */
+  readonly #named = new Map<number, Map<string, string>>();
   readonly #secured = new Set<string>();
 
   constructor(documents: readonly PolicyDocument[]) {
@@ -63,18 +65,18 @@ export class RouteProtocols {
           : { service, port },
       );
     for (const { service, port } of [...backends, ...parents]) {
-      this.#named.set(service, (this.#named.get(service) ?? new Map()).set(port, protocol));
+      this.#named.set(port, (this.#named.get(port) ?? new Map()).set(service, protocol));
     }
   }
 
   #declare(service: Service, isMeant: (port: ServicePort) => boolean): Service {
-    const named = this.#named.get(keyOf(service));
-    if (named === undefined) return service;
     const ports = (service.spec.ports ?? []).map((port) => {
-      const appProtocol = named.get(port.port);
+      const appProtocol = this.#named.get(port.port)?.get(keyOf(service));
+      if (appProtocol === undefined) return port;
       const isOpen = protocolOf(port) === "tcp" && !DECLARED_BYTES.test(declarationOf(port));
-      return appProtocol !== undefined && isOpen && isMeant(port) ? { ...port, appProtocol } : port;
+      return isOpen && isMeant(port) ? { ...port, appProtocol } : port;
     });
+    if (haveSameItems(ports, service.spec.ports ?? [])) return service;
     return { ...service, spec: { ...service.spec, ports } };
   }
 }

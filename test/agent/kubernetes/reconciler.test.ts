@@ -1,4 +1,4 @@
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Reconciler } from "../../../agent/kubernetes/reconciler.ts";
 
 test("requests during a run cause one more run", async () => {
@@ -30,3 +30,24 @@ test("a failed run is repeated, and reported once", async () => {
   await reconciler.stop();
   expect([errors, reconciler.problem]).toEqual([["down"], ""]);
 });
+
+test.each([
+  [50, 500, 50],
+  [200, 300, 20],
+])(
+  "a job of %d ms with pauses of up to %d ms runs %d times in ten busy seconds",
+  async (ms, max, count) => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    let runs = 0;
+    const job = async () => {
+      await new Promise((done) => setTimeout(done, ms));
+      runs += 1;
+    };
+    const reconciler = new Reconciler(job, expect.unreachable as () => void, max);
+    reconciler.request();
+    setInterval(reconciler.request, 10);
+    await vi.advanceTimersByTimeAsync(9_999 + ms / 2);
+    expect(runs).toBe(count);
+  },
+);

@@ -1,0 +1,21 @@
+import { expect, it } from "vitest";
+import { CapturedTargets, type CaptureTarget } from "../../../agent/listeners/captured-targets.ts";
+import type { ServiceKey } from "../../../core/types.ts";
+import type { MeshView } from "../../../core/view.ts";
+
+function target(address: string, name: string): CaptureTarget {
+  return { address, port: 80, service: `shop/${name}` as ServiceKey, isHttp: true };
+}
+
+it("adds, changes and forgets targets, and leaves the others as they are", () => {
+  const known = new CapturedTargets();
+  const learn = (...targets: CaptureTarget[]) => known.learn({ kind: "captureTargets", targets });
+  const find = (host: string) => known.find({ host, port: 80 }, {} as MeshView, false);
+  learn(target("FD00:0::1", "stays"), target("10.0.0.2", "old"), target("10.0.0.3", "leaves"));
+  const kept = find("fd00::1");
+  learn(target("FD00:0::1", "stays"), target("10.0.0.2", "new"), target("10.0.0.4", "comes"));
+  expect(find("fd00::1")).toBe(kept);
+  expect(
+    ["fd00::1", "10.0.0.2", "10.0.0.3", "10.0.0.4"].map((host) => find(host)?.mode.service),
+  ).toEqual(["shop/stays", "shop/new", undefined, "shop/comes"]);
+});
