@@ -9,6 +9,7 @@ import type { AgentConfig } from "./config/config.ts";
 import { Agent } from "./daemon/agent.ts";
 import { openPlatform } from "./daemon/open-platform.ts";
 import { reload } from "./daemon/reload.ts";
+import { saveMemoryOfAgent } from "./save-memory.ts";
 import { notifySystemd } from "./systemd.ts";
 import { Log } from "./telemetry/log.ts";
 import { tuneV8 } from "./v8-flags.ts";
@@ -19,6 +20,7 @@ const ANSWER_MS = 50;
 /** Exits the process once the agent has left; throws if the agent cannot start. */
 export async function runAgent(config: AgentConfig): Promise<never> {
   tuneV8();
+  if (config.kubernetes !== "off") saveMemoryOfAgent();
   const log = new Log({ level: config.logLevel });
   guardProcess(log);
   const platform = await openPlatform(config, log);

@@ -17,12 +17,18 @@ import { systemCall } from "../../transport/capture/libc.ts";
 import { passOnLowPorts } from "../../transport/capture/low-ports.ts";
 import { Privileged } from "../../transport/capture/privileged.ts";
 import type { AgentConfig } from "../config/config.ts";
+import { saveMemoryOfParent } from "../save-memory.ts";
 import { engineSocketOf } from "./engine-socket.ts";
 import { checkParentPrivileges } from "./privileges.ts";
 import { findUser, handOverFolders, type User } from "./user.ts";
 
 const PR_SET_NO_NEW_PRIVS = 38;
 const FIRST_INHERITED = 3;
+/**
+ * For the agent of a node without data threads. A change of Services makes V8 reserve all the room
+ * for new objects that it may, and glibc gives each of V8's threads a heap whose end cannot be trimmed.
+ */
+const SMALL_HEAPS = { flags: ["--max-semi-space-size=4"], env: { MALLOC_ARENA_MAX: "1" } };
 const SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP"] as const;
 
 /** Resolves with the agent's exit code. Throws `forbidden` or `config_invalid` if it cannot be started. */
@@ -37,6 +43,7 @@ export async function runParent(config: AgentConfig): Promise<number> {
   const [channel, theirs] = openDescriptorChannel();
   const agent = startAgent(config, user, theirs);
   closeSync(theirs);
+  if (isNode) saveMemoryOfParent();
   // If the agent has ended, "exit" follows.
   const tell = (message: ToAgent) => void agent.send(message, () => {});
   const ended = new Promise<number>((resolve, reject) => {
@@ -72,12 +79,14 @@ function startAgent(config: AgentConfig, user: User, channel: number): ChildProc
   if (config.kubernetes === "node") passOnLowPorts();
   // The agent inherits this, so that no setuid program can give it privileges back.
   systemCall("prctl")(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
-  return spawn(execPath, [...execArgv, ...argv.slice(1), ...flags], {
+  const isSmall = config.kubernetes === "node" && config.dataThreads === 0;
+  const small = isSmall ? SMALL_HEAPS : { flags: [], env: {} };
+  return spawn(execPath, [...execArgv, ...small.flags, ...argv.slice(1), ...flags], {
     ...user,
     // Ctrl-C would otherwise reach it twice.
     detached: true,
     stdio: ["ignore", "inherit", "inherit", ...inherited, channel, "ipc"],
-    env: { ...env, [CHANNEL_VARIABLE]: String(FIRST_INHERITED + count) },
+    env: { ...small.env, ...env, [CHANNEL_VARIABLE]: String(FIRST_INHERITED + count) },
   });
 }
 
