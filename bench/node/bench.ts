@@ -8,42 +8,45 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { installGatewayApi } from "../../test/kubernetes/gateway-api.ts";
-import { type Cluster, Lab, until, whyNoLab } from "../../test/kubernetes/lab.ts";
-import { ensureMesh, grapevine } from "../../test/kubernetes/mesh.ts";
-import { object, pod } from "../../test/kubernetes/workloads.ts";
+import { type Cluster, Lab, whyNoLab } from "../../test/kubernetes/lab.ts";
+import { ensureMesh } from "../../test/kubernetes/mesh.ts";
+import { object } from "../../test/kubernetes/workloads.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { Measurements } from "../harness/report.ts";
+import { AgentProcesses } from "./processes.ts";
+import { application, names, replica, routed, Workload } from "./workload.ts";
 
 const PODS = 110;
 const DEFAULT_SERVICES = 5_000;
-/** The most that a route can have. */
-const PARENTS = 32;
 /** One period of the agent's routine checks. */
 const WINDOW_MS = 15_000;
 const REST_MS = 60_000;
-const PATIENCE_MS = 900_000;
-const TICKS_PER_S = 100;
-const PROCESSES = `for pid in $(pgrep -f 'kubernetes node'); do grep -qzx NODE_NAME=n1 /proc/$pid/environ && echo $pid; done; true`;
 
 type Add = (name: string, unit: string, value: number) => void;
 
-export async function run(options: BenchOptions): Promise<Outcome> {
+export async function run(given: BenchOptions): Promise<Outcome> {
   const why = whyNoLab();
   if (why !== undefined)
     return { rows: [], skipped: [{ subject: "grapevine", why }], versions: {}, notes: [] };
+  const progress = (text: string) =>
+    given.progress(`${Math.round(performance.now() / 1_000)} s: ${text}`);
   const measurements = new Measurements();
   const add: Add = (name, unit, value) => {
-    options.progress(`${name}: ${value.toFixed(2)} ${unit}`);
+    progress(`${name}: ${value.toFixed(2)} ${unit}`);
     measurements.add("grapevine", { case: name, unit, better: "lower" }, value);
   };
   const lab = new Lab(join(tmpdir(), `gv-bench-${process.pid}`));
+  // A lab outlives the process that starts it.
+  const onInterrupt = () => void lab.down().finally(() => process.exit(130));
+  process.once("SIGINT", onInterrupt).once("SIGTERM", onInterrupt);
   try {
-    options.progress("starting a cluster");
+    progress("starting a cluster");
     await lab.up();
+    progress("installing the mesh");
     await lab.loadAgent();
     await installGatewayApi(lab.cluster());
     await ensureMesh(lab.cluster());
-    await measure(lab.cluster(), options, add);
+    await measure(lab.cluster(), { ...given, progress }, add);
   } finally {
     await lab.down();
   }
@@ -56,98 +59,53 @@ export async function run(options: BenchOptions): Promise<Outcome> {
 
 async function measure(cluster: Cluster, options: BenchOptions, add: Add): Promise<void> {
   const services = Math.max(PODS, options.nodes ?? DEFAULT_SERVICES);
+  const workload = new Workload(cluster, options.progress);
+  const agent = await AgentProcesses.find(cluster.lab);
+  const rest = async (name: string) => {
+    options.progress("resting for a minute");
+    await delay(REST_MS);
+    add(name, "MB", await agent.memoryMb());
+  };
   options.progress(`starting ${PODS} pods`);
-  await cluster.kubectl("create", "namespace", "full");
-  await cluster.kubectl("label", "namespace", "full", "grapevine.dev/mesh=enabled");
-  await create(cluster, names("app", PODS).flatMap(application));
-  await captured(cluster, PODS, PODS);
-  await delay(REST_MS);
-  add(`memory with ${PODS} pods`, "MB", await memoryMb(cluster));
+  await workload.create(["full", "others"].map((name) => object("v1", "Namespace", name)));
+  await workload.enrol("full");
+  await workload.create(names("app", PODS).flatMap(application));
+  await workload.captured(PODS, PODS);
+  await rest(`memory with ${PODS} pods`);
   if (options.only === "pods") return;
-  options.progress(`creating ${services} Services`);
-  await create(cluster, routed(names("other", services - PODS)));
-  await captured(cluster, PODS, services);
-  await delay(REST_MS);
-  add(`memory with ${PODS} pods and ${services} Services`, "MB", await memoryMb(cluster));
+  options.progress(`creating ${services - PODS} more Services`);
+  await workload.createMany(routed(names("other", services - PODS)));
+  // Only now, because agents that follow each Service leave the API server little of a small machine.
+  await workload.enrol("others");
+  await workload.captured(PODS, services);
+  await workload.signed(services);
+  await rest(`memory with ${PODS} pods and ${services} Services`);
   for (let round = 1; round <= (options.rounds ?? 3); round++) {
-    const idle = await cpuSeconds(cluster, async () => {});
-    add(`${WINDOW_MS / 1_000} s at rest`, "s of CPU", idle);
-    const added = await cpuSeconds(cluster, () => create(cluster, routed([`new-${round}`])));
-    await captured(cluster, PODS + round - 1, services + round);
-    add("a new Service with a route", "s of CPU", added - idle);
-    const replica = pod(`full/replica-${round}`, "n1", { app: "app-0", container: IDLE }).slice(1);
-    const started = await cpuSeconds(cluster, () => create(cluster, replica));
-    await captured(cluster, PODS + round, services + round);
-    add("a new pod", "s of CPU", started - idle);
+    await measureChanges(workload, agent, { round, services }, add);
   }
 }
 
-const IDLE = { image: "localhost/pause:1" };
-const names = (prefix: string, count: number) =>
-  Array.from({ length: count }, (_, at) => `${prefix}-${at}`);
-const service = (name: string, selector?: object) =>
-  object("v1", "Service", `full/${name}`, {
-    spec: { selector, ports: [{ name: "http", port: 80 }] },
-  });
-const application = (name: string) => [
-  ...pod(`full/${name}`, "n1", { container: IDLE }),
-  service(name, { app: name }),
-];
-
-function routed(all: readonly string[]): object[] {
-  const groups = Map.groupBy(all, (_, at) => Math.floor(at / PARENTS));
-  const routes = [...groups.values()].map((group) => {
-    const parentRefs = group.map((name) => ({ group: "", kind: "Service", name }));
-    const spec = { parentRefs, rules: [{ backendRefs: [{ name: "app-0", port: 80 }] }] };
-    return object("gateway.networking.k8s.io/v1", "HTTPRoute", `full/${group[0]}`, { spec });
-  });
-  return [...all.map((name) => service(name)), ...routes];
-}
-
-async function create({ lab, env }: Cluster, items: readonly object[]): Promise<void> {
-  const input = JSON.stringify({ apiVersion: "v1", kind: "List", items });
-  await lab.run("lab", ["kubectl", "create", "--validate=false", "-f", "-"], { env, input });
-}
-
-/** Resolves once so many pods have rules for so many Services. */
-async function captured(cluster: Cluster, pods: number, services: number): Promise<void> {
-  const count = `nsenter --net=$ns nft list set inet grapevine ends4 | grep -o ' \\. 80' | wc -l`;
-  const script = `for ns in /run/netns/*; do [ $(${count}) = ${services} ] || exit 1; done`;
-  await until(async () => {
-    await delay(3_000);
-    await cluster.lab.run("n1", ["sh", "-c", script]);
-    const listed = await grapevine(cluster, "n1", "capture list");
-    return listed.match(/^full\/.* captured/gm)?.length === pods;
-  }, PATIENCE_MS);
-}
-
-/** A file of /proc for the parent, and for the agent. */
-async function ofProcesses({ lab }: Cluster, file: string): Promise<string[]> {
-  const pids = (await lab.run("lab", ["sh", "-c", PROCESSES])).trim().split("\n");
-  if (pids.length !== 2) throw new Error(`expected an agent and its parent, not ${pids}`);
-  return await Promise.all(pids.map((pid) => lab.run("lab", ["cat", `/proc/${pid}/${file}`])));
-}
-
-async function memoryMb(cluster: Cluster): Promise<number> {
-  const [parent = "", agent = ""] = await ofProcesses(cluster, "smaps_rollup");
-  const kb = (text: string, field: string) =>
-    Number(new RegExp(`^${field}:\\s*(\\d+)`, "m").exec(text)?.[1]);
-  return (
-    ((kb(agent, "Rss") + kb(parent, "Private_Clean") + kb(parent, "Private_Dirty")) * 1_024) / 1e6
-  );
-}
-
-async function cpuSeconds(cluster: Cluster, change: () => Promise<void>): Promise<number> {
-  const total = async () =>
-    (await ofProcesses(cluster, "stat"))
-      .flatMap((stat) =>
-        stat
-          .slice(stat.lastIndexOf(")") + 2)
-          .split(" ")
-          .slice(11, 13),
-      )
-      .reduce((sum, ticks) => sum + Number(ticks) / TICKS_PER_S, 0);
-  const before = await total();
-  await Promise.all([change(), delay(WINDOW_MS)]);
-  return (await total()) - before;
+/** Each change is checked after its window, because the questions cost the agent time, too. */
+async function measureChanges(
+  workload: Workload,
+  agent: AgentProcesses,
+  { round, services }: { readonly round: number; readonly services: number },
+  add: Add,
+): Promise<void> {
+  const during = async (change: () => Promise<void>) => {
+    const before = await agent.cpuSeconds();
+    await Promise.all([change(), delay(WINDOW_MS)]);
+    return (await agent.cpuSeconds()) - before;
+  };
+  const idle = await during(async () => {});
+  add(`${WINDOW_MS / 1_000} s at rest`, "s of CPU", idle);
+  const addCost = async (name: string, change: () => Promise<void>) =>
+    add(name, "s of CPU", (await during(change)) - idle);
+  await addCost("a new Service with a route", () => workload.create(routed([`new-${round}`])));
+  await workload.captured(PODS + round - 1, services + round);
+  await addCost("a new pod with a new account", () => workload.create(replica(`replica-${round}`)));
+  await workload.captured(PODS + round, services + round);
+  await workload.offered(2);
+  await addCost("a pod that becomes unready", () => workload.makeUnready(`replica-${round}`));
+  await workload.offered(1);
 }
