@@ -24,6 +24,10 @@ import { tokenAttestor } from "./token-attestor.ts";
 import { Watches } from "./watches.ts";
 
 const MAINTENANCE_MS = 10_000;
+/** While changes keep coming. A route must still be in force within a second. */
+const PAUSE_MS_MAX = 400;
+/** Without a change, a large cluster is gone through less often. */
+const ROUTINE_MS_PER_OBJECT = 2;
 
 export interface BridgeOptions {
   readonly api: KubernetesApi;
@@ -48,6 +52,7 @@ export class Bridge {
   readonly #jobs = new Map<string, Reconciler>();
   readonly #refusals = new TroubleLog();
   #admissions: ReadonlySet<string> | undefined;
+  #routineAt = 0;
   #unsubscribe = () => {};
   readonly #timers: NodeJS.Timeout[] = [];
 
@@ -75,7 +80,7 @@ export class Bridge {
       await this.#lease.campaign();
       untaint();
       // Faults end, and other clusters give up objects, without an event of this cluster.
-      publish();
+      if (performance.now() >= this.#routineAt) publish();
     });
     this.#every(LEASE_RENEWAL_MS, campaign);
   }
@@ -136,6 +141,7 @@ export class Bridge {
       const facts = { admissions, addressOf, hasInstances: mesh.hasInstances, nowMs: Date.now() };
       const selected = select(snapshot, { ...settings, ...facts });
       outcomes = await publisher.publish(selected, new Set(snapshot.keys()));
+      this.#routineAt = performance.now() + selected.length * ROUTINE_MS_PER_OBJECT;
       this.#refusals.update(
         [...refusedPolicies(outcomes), ...unservedGateways(outcomes)],
         Date.now(),
@@ -203,7 +209,8 @@ export class Bridge {
   /** Returns the function that requests a run. */
   #job(what: string, run: () => Promise<void>): () => void {
     const { logger } = this.#options;
-    const job = new Reconciler(run, ({ message }) => logger.warn(`cannot ${what}: ${message}`));
+    const onError = ({ message }: Error) => logger.warn(`cannot ${what}: ${message}`);
+    const job = new Reconciler(run, onError, PAUSE_MS_MAX);
     this.#jobs.set(what, job);
     return job.request;
   }

@@ -131,7 +131,7 @@ it("follows each input of its targets", async () => {
     "10.96.0.3 true",
   ]);
   world.policies = [route("web-2")];
-  expect(await targets()).toEqual(["10.96.0.2 true", "10.96.0.3 true"]);
+  expect(await targets()).toEqual(["10.96.0.2 true"]);
   expect(await targets({ namespaces: [] })).toEqual([]);
 });
 
