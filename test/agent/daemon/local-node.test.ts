@@ -12,6 +12,7 @@ function registerBeside(holder: MemberView) {
     instances: [instanceView("web", "one", holder.name, { agent: holder.id })],
   });
   const parts = {
+    config: { kubernetes: "off" },
     node: { view: () => view },
     isRevoked: () => false,
     trust: { refuseUncertified: () => undefined },
