@@ -17,6 +17,7 @@ import { AgentProcesses } from "./processes.ts";
 import { application, names, replica, routed, Workload } from "./workload.ts";
 
 const PODS = 110;
+const PODS_AT_ONCE = 22;
 const DEFAULT_SERVICES = 5_000;
 /** One period of the agent's routine checks. */
 const WINDOW_MS = 15_000;
@@ -69,7 +70,11 @@ async function measure(cluster: Cluster, options: BenchOptions, add: Add): Promi
   options.progress(`starting ${PODS} pods`);
   await workload.create(["full", "others"].map((name) => object("v1", "Namespace", name)));
   await workload.enrol("full");
-  await workload.create(names("app", PODS).flatMap(application));
+  for (let at = 0; at < PODS; at += PODS_AT_ONCE) {
+    const batch = names("app", PODS).slice(at, at + PODS_AT_ONCE);
+    await workload.create(batch.flatMap(application));
+    options.progress(`${at + batch.length} of ${PODS} pods are created`);
+  }
   await workload.captured(PODS, PODS);
   await rest(`memory with ${PODS} pods`);
   if (options.only === "pods") return;
