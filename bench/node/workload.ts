@@ -99,10 +99,10 @@ export class Workload {
     );
   }
 
-  /** Resolves once the agent holds so many signed Services. */
+  /** Resolves once so many Services are signed. It asks the other node, whose memory is not measured. */
   signed(services: number): Promise<void> {
     return this.#await("Services are signed", services, async () => {
-      const listed = await grapevine(this.#cluster, "n1", "policy get service");
+      const listed = await grapevine(this.#cluster, "n2", "policy get service");
       return listed.match(/^Service /gm)?.length ?? 0;
     });
   }
