@@ -155,7 +155,7 @@ function faults(documents: Documents): unknown {
   injection.compile(documents);
   const matching = injection.matching((name) => (name === "x-user" ? "ada" : undefined));
   const struck = [..."aaaaaaaabb"].map((id) =>
-    injection.faultAt({ service: ORDERS, id } as InstanceView, undefined, matching),
+    injection.faultAt({ service: ORDERS, id, tags: {} } as InstanceView, undefined, matching),
   );
   return [struck, injection.active.map(({ until }) => until)];
 }
