@@ -12,14 +12,20 @@ export class CloneJudge {
   readonly #epoch: number;
   /** The uptime at which a rival that seems younger was found. */
   #waitingSinceMs: number | undefined;
+  #foreignEpoch = 0;
 
   /** `epoch`: the one with which this process started. */
   constructor(epoch: number) {
     this.#epoch = epoch;
   }
 
-  /** Called at each sign of a rival; not every sign shows its epoch. */
-  mustStop(uptimeMs: number, rivalEpoch = 0): boolean {
+  /** The directory holds a statement under this key that this process has not made. */
+  onForeignStatement(epoch: number): void {
+    this.#foreignEpoch = epoch;
+  }
+
+  /** Called at each sign of a rival. If that is from the directory, its statements have shown the epoch. */
+  mustStop(uptimeMs: number, rivalEpoch = this.#foreignEpoch): boolean {
     const isYoung = uptimeMs <= CLONE_UPTIME_MS;
     if (isYoung && rivalEpoch > this.#epoch) this.#waitingSinceMs ??= uptimeMs;
     if (this.#waitingSinceMs === undefined) return isYoung;

@@ -78,6 +78,7 @@ export function observeNode(
     onRefused: (peer, why) => membership.warn({ peer }, `refused a message from ${peer}: ${why}`),
     onDirectoryReport: (report) => {
       logReport(report, log);
+      if (report.kind === "outrun") clones.onForeignStatement(report.epoch);
       if (report.kind === "duplicate_identity") onDuplicate();
     },
     onDialed: (address, failure) => {

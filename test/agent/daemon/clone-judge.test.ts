@@ -11,3 +11,13 @@ it.each<[string, [number, number?][], boolean[]]>([
   const judge = new CloneJudge(100);
   expect(signs.map(([uptimeMs, epoch]) => judge.mustStop(uptimeMs, epoch))).toEqual(verdicts);
 });
+
+it("stops only the copy if the directory notices both first", () => {
+  const verdicts = [100, 200].map((epoch) => {
+    const judge = new CloneJudge(epoch);
+    // The original supersedes the copy's statements within the copy's epoch.
+    judge.onForeignStatement(200);
+    return judge.mustStop(6_000);
+  });
+  expect(verdicts).toEqual([false, true]);
+});
