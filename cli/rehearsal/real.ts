@@ -1,7 +1,7 @@
 /** `sim try --real`. It is loaded on demand, because it needs much of the agent. */
 import type { Scenario } from "../../rehearsal/files/scenario-file.ts";
 import type { Mesh } from "../../rehearsal/mesh.ts";
-import { playForReal } from "../../rehearsal/real/play.ts";
+import { playForReal, warmUp } from "../../rehearsal/real/play.ts";
 import { RealMesh } from "../../rehearsal/real/real-mesh.ts";
 import { clientsOf } from "../../rehearsal/summary.ts";
 import type { Call } from "../command.ts";
@@ -29,6 +29,7 @@ export async function runForReal(
   }
   const real = cleanup.use(new RealMesh(mesh));
   await real.start();
+  await warmUp(real);
   const result = { seed, clients: clientsOf([await playForReal(real, scenario, seed)]) };
   const title = terminal.style(
     "bold",

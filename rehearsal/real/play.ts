@@ -16,6 +16,7 @@ import type { RealMesh } from "./real-mesh.ts";
 
 const HOSTS_MAX = 12;
 const DRAIN_MS_MAX = 10_000;
+const WARM_UP_MS = 2_500;
 
 /** Throws if a real run would leave something out. */
 export function checkReal({ hosts, services, policies }: Mesh, { steps }: Scenario): void {
@@ -123,4 +124,13 @@ export async function playForReal(
   await Promise.race([Promise.all(answers), sleep(DRAIN_MS_MAX, undefined, { ref: false })]);
   const clients = real.mesh.clients.map(({ name }) => name);
   return scoresOf(outcomes, clients, scenario);
+}
+
+/**
+ * Processes that compile their code take seconds to answer, and agents remember that for a minute. The mesh
+ * that is rehearsed has been running for long.
+ */
+export async function warmUp(real: RealMesh): Promise<void> {
+  const calm = { name: "warm-up", steps: [], expectations: [], beforeMs: 0, afterMs: 0 };
+  await playForReal(real, { ...calm, forMs: WARM_UP_MS }, 0);
 }

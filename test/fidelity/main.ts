@@ -13,7 +13,7 @@ import { type MeshFile, readMeshText } from "../../rehearsal/files/mesh-file.ts"
 import type { CallSpec } from "../../rehearsal/files/mesh-schema.ts";
 import { readScenario, type Scenario } from "../../rehearsal/files/scenario-file.ts";
 import { Mesh } from "../../rehearsal/mesh.ts";
-import { playForReal } from "../../rehearsal/real/play.ts";
+import { playForReal, warmUp } from "../../rehearsal/real/play.ts";
 import { describeRange, percent } from "../../rehearsal/report/words.ts";
 import { run } from "../../rehearsal/run.ts";
 import type { Scores } from "../../rehearsal/score.ts";
@@ -85,6 +85,8 @@ async function captureShop(layout: MeshFile): Promise<MeshFile> {
 async function measure(layout: MeshFile, faults: readonly string[]): Promise<Scores[]> {
   await using stack = new AsyncDisposableStack();
   const meshes = await Promise.all(seeds.map(async () => stack.use(await startShop(layout))));
+  // One after another, because thirty processes that compile their code at once overload two cores.
+  for (const real of meshes) await warmUp(real);
   const scenario = scenarioOf(layout, faults);
   return await Promise.all(meshes.map((real, at) => playForReal(real, scenario, at + 1)));
 }
