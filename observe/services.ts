@@ -15,6 +15,7 @@ const SLOW_MS_MIN = 30;
 /** The part of its errors or its time that a service must get from others not to be blamed. */
 const EXPLAINED = 0.6;
 const RARE_ERRORS = 0.01;
+export const CRITICAL_ERRORS = 0.1;
 
 export interface JudgedInstance extends InstanceRow {
   readonly isStarting: boolean;
@@ -50,7 +51,7 @@ export interface JudgedService {
 /** Errors are rare, or they are few. */
 export function levelOf({ errors, rate }: Signals): Level {
   if (rate * errors < 0.1 || errors < RARE_ERRORS) return "ok";
-  return errors >= 0.1 ? "critical" : "warning";
+  return errors >= CRITICAL_ERRORS ? "critical" : "warning";
 }
 
 export function judgeServices(

@@ -16,7 +16,7 @@ import { nodeFindings } from "./node-rules.ts";
 import { reachFindings } from "./reach-rules.ts";
 import { blameRoute } from "./route-rules.ts";
 import { refusalFindings, serviceFindings } from "./service-rules.ts";
-import { levelOf } from "./services.ts";
+import { CRITICAL_ERRORS, levelOf } from "./services.ts";
 import { trustFindings } from "./trust-rules.ts";
 
 const HEADLINES: Readonly<Record<Level, string>> = {
@@ -56,7 +56,7 @@ export function judge(facts: Facts): Verdict {
   );
   return {
     level: isFelt ? "critical" : level,
-    headline: headlineOf(level, isFelt, isHanging),
+    headline: isFelt ? "Requests are failing" : headlineOf(level, isHanging, facts),
     summary:
       isHanging && facts.tally.clients.errors === 0
         ? "No errors, but requests are waiting."
@@ -134,10 +134,20 @@ function compare(one: Finding, other: Finding): number {
   return other.since - one.since || (one.id < other.id ? -1 : 1);
 }
 
-function headlineOf(level: Level, isFelt: boolean, isHanging: boolean): string {
-  if (isFelt) return "Requests are failing";
+function headlineOf(level: Level, isHanging: boolean, { tally }: Facts): string {
   if (isHanging) return "Requests hang";
-  return HEADLINES[level];
+  // One failed request raises no alarm, but it is no sign of health if there are hardly any others.
+  const { requests, errors } = tally.clients.requests > 0 ? tally.clients : totalOf(tally);
+  const isDoubtful = level === "ok" && errors > 0 && errors >= requests * CRITICAL_ERRORS;
+  return isDoubtful ? "Some requests have failed" : HEADLINES[level];
+}
+
+function totalOf({ services }: Facts["tally"]): { requests: number; errors: number } {
+  const sums = [...services.values()];
+  return {
+    requests: sums.reduce((total, sum) => total + sum.requests, 0),
+    errors: sums.reduce((total, sum) => total + sum.errors, 0),
+  };
 }
 
 /** Nodes whose traffic is not known. */
@@ -165,11 +175,9 @@ function summaryOf(facts: Facts): string {
 }
 
 function summaryWithoutClients(facts: Facts): string {
-  const { services, seconds } = facts.tally;
-  const sums = [...services.values()];
-  const requests = sums.reduce((total, sum) => total + sum.requests, 0);
+  const { seconds } = facts.tally;
+  const { requests, errors } = totalOf(facts.tally);
   if (requests > 0) {
-    const errors = sums.reduce((total, sum) => total + sum.errors, 0);
     return `Services send each other ${formatRate(requests / seconds)}, of which ${formatShare(errors / requests)} fail.`;
   }
   const unheard = unheardOf(facts);

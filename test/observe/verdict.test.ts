@@ -39,6 +39,18 @@ describe("the verdict", () => {
     }
   });
 
+  it("raises no alarm for a single failed request, nor calls it health if there is no other", () => {
+    mesh.run(120, 0);
+    mesh.run(1, 1, () => ({ status: 500 }));
+    mesh.run(5, 0);
+    expect(mesh.answers().verdict).toMatchObject({
+      level: "ok",
+      headline: "Some requests have failed",
+    });
+    mesh.run(5, 20);
+    expect(mesh.answers().verdict.headline).toBe("The mesh is healthy");
+  });
+
   it("names a slow instance within ten seconds, and since when it is slow", () => {
     const since = mesh.nowMs;
     mesh.run(10, 20, at("cart-ams-1", { latencyMs: 300 }));
