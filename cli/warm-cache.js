@@ -1,4 +1,4 @@
-// Fills the compile cache after `npm ci`, so that the first agent starts as fast as later ones.
+// Fills the compile cache after `npm ci`, so that the first agent or rehearsal starts as fast as later ones.
 // Never fails the installation: without the cache, commands only start slower.
 var major = Number(process.versions.node.split(".")[0]);
 if (major >= 24) {
@@ -7,7 +7,11 @@ if (major >= 24) {
       module.enableCompileCache(
         url.fileURLToPath(new URL("../node_modules/.cache/grapevine", import.meta.url)),
       );
-      return Promise.all([import("./main.ts"), import("../agent/daemon.ts")]);
+      return Promise.all([
+        import("./main.ts"),
+        import("./commands/sim-try.ts"),
+        import("../agent/daemon.ts"),
+      ]);
     })
     .then(
       () => process.exit(0),

@@ -28,10 +28,10 @@ function asciiBytes(text: string, length: number): Uint8Array | undefined {
   return bytes;
 }
 
-export function hashBytes32(bytes: Uint8Array, seed = 0): number {
-  const blocks = bytes.length & ~3;
+export function hashBytes32(bytes: Uint8Array, seed = 0, from = 0, end = bytes.length): number {
+  const blocks = from + ((end - from) & ~3);
   let hash = seed | 0;
-  for (let at = 0; at < blocks; at += 4) {
+  for (let at = from; at < blocks; at += 4) {
     hash ^= scramble(
       (bytes[at] as number) |
         ((bytes[at + 1] as number) << 8) |
@@ -42,9 +42,9 @@ export function hashBytes32(bytes: Uint8Array, seed = 0): number {
     hash = (Math.imul(hash, 5) + 0xe6546b64) | 0;
   }
   let tail = 0;
-  for (let at = bytes.length - 1; at >= blocks; at -= 1) tail = (tail << 8) | (bytes[at] as number);
-  if (bytes.length > blocks) hash ^= scramble(tail);
-  hash ^= bytes.length;
+  for (let at = end - 1; at >= blocks; at -= 1) tail = (tail << 8) | (bytes[at] as number);
+  if (end > blocks) hash ^= scramble(tail);
+  hash ^= end - from;
   hash ^= hash >>> 16;
   hash = Math.imul(hash, 0x85ebca6b);
   hash ^= hash >>> 13;

@@ -39,7 +39,13 @@ export interface Propagation {
 
 /** 16 hexadecimal digits. */
 export function createRequestId(random: Random): string {
-  writeHex32(random.word(), writeHex32(random.word(), ID));
+  const low = random.word();
+  return requestIdOf(random.word(), low);
+}
+
+/** The reverse of `halfOfId`. */
+export function requestIdOf(high: number, low: number): string {
+  writeHex32(low, writeHex32(high, ID));
   return readText(ID, ID + ID_BYTES);
 }
 

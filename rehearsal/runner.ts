@@ -2,6 +2,8 @@
 import { once } from "node:events";
 import { createRequire } from "node:module";
 import { Worker } from "node:worker_threads";
+import { tuneV8 } from "../agent/v8-flags.ts";
+import { threadEnvironment } from "../transport/thread-environment.ts";
 import { costOf } from "./cost.ts";
 import { inputError } from "./files/mesh-file.ts";
 import { type RunOrder, type RunResult, run } from "./run.ts";
@@ -20,6 +22,13 @@ const CLIENT_REQUESTS_MAX = 10_000_000;
 const RUN_SECONDS_MAX = 86_400;
 /** Requests outlive a small young generation, and would be copied twice. */
 const LIMITS = { maxYoungGenerationSizeMb: 192, maxOldGenerationSizeMb: 8_192 };
+
+function startWorker(): Worker {
+  // V8 would take requests for long-lived objects, as it does in an agent, and lose a fifth of its speed.
+  tuneV8();
+  const script = createRequire(import.meta.url).resolve("#rehearsal-worker");
+  return new Worker(script, { resourceLimits: LIMITS, env: threadEnvironment() });
+}
 
 export class Runner implements AsyncDisposable {
   readonly #options: RunnerOptions;
@@ -68,8 +77,7 @@ export class Runner implements AsyncDisposable {
   }
 
   async #onThread(lane: number, order: RunOrder): Promise<RunResult> {
-    const script = createRequire(import.meta.url).resolve("#rehearsal-worker");
-    const worker = this.#workers[lane] ?? new Worker(script, { resourceLimits: LIMITS });
+    const worker = this.#workers[lane] ?? startWorker();
     this.#workers[lane] = worker;
     worker.postMessage(order);
     const [answer] = (await once(worker, "message")) as [WorkerAnswer];

@@ -451,9 +451,9 @@ export function removeFields(names: readonly string[]): void {
 }
 
 /** String.trim would also remove 0xA0, with which the UTF-8 form of some letters ends. */
-export function trimmed(line: string, from: number): string {
+export function trimmed(line: string, from: number, to = line.length): string {
   let at = from;
-  let end = line.length;
+  let end = to;
   while (at < end && isBlank(line.charCodeAt(at))) at += 1;
   while (end > at && isBlank(line.charCodeAt(end - 1))) end -= 1;
   return line.slice(at, end);
@@ -466,9 +466,13 @@ function isBlank(character: number): boolean {
 /** Returns names and values alternately. The field lines must have been parsed before. */
 export function readFields(at: number, end: number): string[] {
   const fields: string[] = [];
-  for (const line of readText(at, end).split("\r\n")) {
-    const colon = line.indexOf(":");
-    if (colon > 0) fields.push(line.slice(0, colon), trimmed(line, colon + 1));
+  const text = readText(at, end);
+  for (let from = 0, to = 0; from < text.length; from = to + 2) {
+    to = text.indexOf("\r\n", from);
+    if (to < 0) to = text.length;
+    const colon = text.indexOf(":", from);
+    if (colon > from && colon < to)
+      fields.push(text.slice(from, colon), trimmed(text, colon + 1, to));
   }
   return fields;
 }

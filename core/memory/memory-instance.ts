@@ -42,6 +42,7 @@ import {
 } from "../stream/opening.ts";
 import type { Stream, StreamEnd } from "../stream/stream.ts";
 import { decodeError } from "../stream/wire-error.ts";
+import { requestIdOf } from "../trace.ts";
 import type { LocalInstance } from "../view.ts";
 import type { Exchange, ExchangeObserver } from "./exchange.ts";
 
@@ -100,12 +101,13 @@ export function acceptInMemory<Instance extends LocalInstance>(
     }
     stream.pacer = attempt.pacer;
     const served = new MemoryInstance(stream, request, attempt);
-    const chunk = memory.slice(body, end);
-    served.exchange = serve(found, contextOf(opening), request, served);
+    const chunk = body === end ? NO_BYTES : memory.slice(body, end);
+    served.exchange = serve(found, contextOf(opening, wanted), request, served);
     served.take({ chunk, trailers: (word & FLAG_END) === 0 ? undefined : NO_FIELDS });
   };
 }
 
+const NO_BYTES = new Uint8Array(0);
 const TUNNEL: RequestHead = {
   kind: "tcp",
   method: "",
@@ -131,11 +133,11 @@ function readRequest(
   if (next instanceof GrapevineError) return next;
   bodyStart = next;
   const line = readText(SCRATCH, section.start);
-  const [method = "", path = ""] = line.split(" ");
+  const space = line.indexOf(" ");
   return {
     kind: "http",
-    method,
-    path,
+    method: line.slice(0, space),
+    path: line.slice(space + 1, line.lastIndexOf(" ")),
     authority: readText(head.authority, head.authorityEnd),
     headers: readFields(section.start, head.end),
     body: (word & FLAG_UNSIZED) === 0 ? Math.max(0, head.length) : "chunked",
@@ -144,13 +146,16 @@ function readRequest(
   };
 }
 
-function contextOf(opening: Opening): AttemptContext {
-  const { idHigh, idLow } = opening;
-  return { ...wantedBy(opening), requestId: hex32(idHigh) + hex32(idLow) };
-}
-
-function hex32(word: number): string {
-  return (word >>> 0).toString(16).padStart(8, "0");
+function contextOf({ idHigh, idLow }: Opening, wanted: Wanted): AttemptContext {
+  const { service, instance, workload, port, deadlineLeftMs } = wanted;
+  return {
+    service,
+    instance,
+    workload,
+    port,
+    deadlineLeftMs,
+    requestId: requestIdOf(idHigh, idLow),
+  };
 }
 
 /** The part of a request that one frame contains. */

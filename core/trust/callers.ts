@@ -37,15 +37,15 @@ export class Callers {
 
   /** `named`: the workload that the peer calls for, as "NAMESPACE/NAME"; "" if unspecified. */
   identify(peer: NodeId, named: string): string {
-    const workload = named === "" || isWorkload(named) ? named : "";
     const known = this.#find(peer);
     if (known === undefined) return "";
     const { certificate, ids } = known;
-    const id = ids.get(workload);
+    const id = ids.get(named);
     if (id !== undefined) return id;
+    if (named !== "" && !isWorkload(named)) return this.identify(peer, "");
     if (ids.size >= CLAIMS_MAX) ids.clear();
-    const found = this.#judge(peer, certificate, workload);
-    ids.set(workload, found);
+    const found = this.#judge(peer, certificate, named);
+    ids.set(named, found);
     return found;
   }
 

@@ -95,7 +95,7 @@ export class Calls {
     const { call, key, parent } = flight;
     const { destination, user, authority, headers, isGrpc } = this.#templateOf(agent, call);
     const isWrite = isGrpc || drawFloat(key, DRAW.write) < call.writes;
-    const fields = [...headers, KEY_FIELD, `${key}`];
+    const fields = headers.concat(KEY_FIELD, `${key}`);
     if (parent?.traceparent !== undefined) fields.push("traceparent", parent.traceparent);
     const front: OutboundRequest = {
       head: {

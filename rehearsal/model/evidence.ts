@@ -37,7 +37,7 @@ export class Evidence {
     facts.longestUs = Math.max(facts.longestUs, us);
     facts.hasFailed ||= hasFailed;
     const { waits } = facts;
-    waits[waits.length < WAITS_MAX ? waits.length : key % WAITS_MAX] = hasFailed ? -us : us;
+    waits[waits.length < WAITS_MAX ? waits.length : (key >>> 0) % WAITS_MAX] = hasFailed ? -us : us;
   }
 
   /** The names of the guesses whose other value might have changed the run. */

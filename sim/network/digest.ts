@@ -10,6 +10,6 @@ const END_BYTES = 64;
 export function digestOf(message: Uint8Array): number {
   const { length } = message;
   if (length <= WHOLE_BYTES) return hashBytes32(message, length);
-  const first = hashBytes32(message.subarray(0, END_BYTES), length);
-  return hashBytes32(message.subarray(length - END_BYTES), first);
+  const first = hashBytes32(message, length, 0, END_BYTES);
+  return hashBytes32(message, first, length - END_BYTES);
 }

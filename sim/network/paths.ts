@@ -147,7 +147,9 @@ export class Paths {
   }
 
   #conditionsOf(from: number, to: number): Conditions {
-    const pair = from * PAIR + to;
+    // Without faults, all paths between two zones are alike.
+    const isCalm = this.#faults.length === 0;
+    const pair = isCalm ? this.#zoneOf(from) * PAIR + this.#zoneOf(to) : from * PAIR + to;
     let conditions = this.#conditions.get(pair);
     if (conditions === undefined) {
       conditions = this.#sumUp(from, to);

@@ -57,7 +57,7 @@ export class SimLinks implements LinkTransport {
       dialer: attempt !== undefined,
       expiresWallMs: this.#options.expiresWallMs,
       certificate: this.#options.certificateOf(peer),
-      write: (batch) => half.send(new Uint8Array(batch)),
+      write: (batch) => half.send(Buffer.from(batch)),
       close: () => half.close("closed"),
       destroy: () => half.reset("destroyed"),
     };
