@@ -1,7 +1,8 @@
 /**
  * The speed of rehearsals. `--only speed`: requests per CPU second, counting every hop, for meshes of
  * several sizes, or of `--nodes`. `--only sweep`: the screened sweep of 50 hosts. `--only ranking` also
- * runs all of its failures in full, which takes long, and compares the two rankings.
+ * runs all of its failures in full, which takes long, and compares the two rankings. `--only capture`: what
+ * `sim capture` costs an agent.
  */
 import { availableParallelism } from "node:os";
 import type { RunOrder, RunResult } from "../../rehearsal/run.ts";
@@ -9,9 +10,10 @@ import { Runner } from "../../rehearsal/runner.ts";
 import { sweep } from "../../rehearsal/sweep.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { Measurements } from "../harness/report.ts";
+import { measureCapture } from "./capture-cost.ts";
 import { largeMesh } from "./large-mesh.ts";
 
-const PARTS = ["speed", "sweep", "ranking"];
+const PARTS = ["speed", "sweep", "ranking", "capture"];
 const PER_SECOND = 5_000;
 const SWEPT_HOSTS = 50;
 const WORST = 10;
@@ -34,9 +36,14 @@ async function measureSpeed(hosts: number, seconds: number, measurements: Measur
   }
 }
 
-export async function run({ only, nodes, seconds = 20, progress }: BenchOptions): Promise<Outcome> {
+export async function run(options: BenchOptions): Promise<Outcome> {
+  const { only, nodes, seconds = 20, rounds = 5, progress } = options;
   if (only !== undefined && !PARTS.includes(only)) throw new Error(`--only takes ${PARTS}`);
   const measurements = new Measurements();
+  if (only === "capture") {
+    await measureCapture(rounds, measurements);
+    return { rows: measurements.rows(), skipped: [], versions: {}, notes: [] };
+  }
   const notes = [
     `${PER_SECOND} requests a second; 3 services for every 5 hosts; forming the mesh counts`,
   ];
@@ -49,9 +56,9 @@ export async function run({ only, nodes, seconds = 20, progress }: BenchOptions)
       progress(`${what}: ${done} of ${runs}`);
     await using runner = new Runner({ threads: availableParallelism(), onProgress });
     const file = { spec: largeMesh(nodes ?? SWEPT_HOSTS), policies: [] };
-    const options = { file, seeds: [1], forMs: 30_000, isFull: false };
+    const question = { file, seeds: [1], forMs: 30_000, isFull: false };
     const startedAt = performance.now();
-    const { failures } = await sweep(options, runner);
+    const { failures } = await sweep(question, runner);
     const which = {
       case: `sweep of ${failures.length} failures`,
       unit: "s",
@@ -59,7 +66,7 @@ export async function run({ only, nodes, seconds = 20, progress }: BenchOptions)
     } as const;
     measurements.add("screened", which, (performance.now() - startedAt) / 1_000);
     if (only === "ranking") {
-      const full = await sweep({ ...options, isFull: true }, runner);
+      const full = await sweep({ ...question, isFull: true }, runner);
       const rankOf = (name: string) => 1 + failures.findIndex(({ failure }) => failure === name);
       const ranks = full.failures.slice(0, WORST).map(({ failure }) => rankOf(failure));
       notes.push(
