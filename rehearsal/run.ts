@@ -42,6 +42,8 @@ export interface RunResult extends Scores {
   readonly touched: readonly string[];
   readonly warnings: readonly string[];
   readonly waits: Waits | undefined;
+  /** The stand-ins whose load retries and hedges have raised. */
+  readonly strained: readonly string[];
   readonly sights: Sights | undefined;
   /** Sent through the mesh, counting every hop. */
   readonly requests: number;
@@ -153,14 +155,15 @@ class Run {
     while (this.#unanswered > 0 && world.now < endUs + DRAIN_US_MAX) {
       world.runUntil(world.now + DRAIN_STEP_US);
     }
-    const { evidence, flights, requests } = this.#applications;
-    for (const flight of flights.values()) evidence.onEnd(flight, world.now, true);
+    const { evidence, flights, requests, standIns } = this.#applications;
+    for (const flight of flights.list()) evidence.onEnd(flight, world.now, true);
     const clients = this.#mesh.clients.map(({ name }) => name);
     return {
       ...scoresOf(this.#outcomes, clients, scenario, lateMs),
       touched: evidence.touched(),
       warnings: [...warnings, ...[...this.#idleRules].map(idleRuleWarning)],
       waits: wantsWaits ? evidence.waits : undefined,
+      strained: standIns.strained,
       sights: this.#onlooker?.sights(),
       requests,
       hash: world.hash,

@@ -22,6 +22,8 @@ export interface Score {
 export interface Second {
   readonly sent: number;
   readonly failed: number;
+  /** Failed or late, as in a Score. */
+  readonly harmed: number;
   readonly p99Ms: number | null;
 }
 
@@ -121,6 +123,7 @@ export function scoresOf(
     seconds: bySecond(outcomes, 0, beforeMs + forMs + afterMs).map((second) => ({
       sent: second.length,
       failed: failuresIn(second),
+      harmed: second.filter(isHarmed).length,
       p99Ms: quantiles(second)(0.99),
     })),
     causes: Object.fromEntries(causes.map(([cause, { length }]) => [cause, length])),

@@ -1,16 +1,15 @@
 /**
- * Every single failure of a mesh, ranked by harm. A large sweep screens them first: in short runs,
- * services from which no call leads to the failure are replaced by their calm latencies. That cannot see
- * overload that moves below the failure, or a slow collapse, so the worst are then run in full.
+ * Every single failure of a mesh, ranked by harm. A large sweep screens them first. A short run cannot see a
+ * slow collapse, so the worst are then run for the whole time.
  */
 import type { MeshFile } from "./files/mesh-file.ts";
 import { ALL } from "./files/mesh-rules.ts";
 import { readStep, type Step } from "./files/phrases.ts";
-import type { Scenario } from "./files/scenario-file.ts";
 import { Mesh } from "./mesh.ts";
 import type { Waits } from "./model/evidence.ts";
 import type { RunOrder, RunResult } from "./run.ts";
 import type { Runner } from "./runner.ts";
+import { extrapolated, shortened, standInsFor, withoutStrained } from "./screening.ts";
 import { causesOf, type Range, rangeOf } from "./summary.ts";
 
 export interface SweepOptions {
@@ -28,7 +27,7 @@ export interface SweepRow {
   readonly errors: Range | null;
   readonly p99: Range | null;
   readonly cause: string | null;
-  /** Only screened, with one seed. */
+  /** Estimated from one short run. */
   readonly isScreened: boolean;
   /** Guesses that the runs depended on. They were not flipped. */
   readonly guesses: readonly string[];
@@ -45,9 +44,10 @@ export interface Sweep {
 
 const LATE_FACTOR = 2;
 const FULL_SECONDS_MAX = 30;
-const FULL_RUNS = 10;
-const FULL = { beforeMs: 6_000, afterMs: 0 };
-const SCREENED = { beforeMs: 1_000, forMs: 6_000, afterMs: 0 };
+const WORST = 10;
+const BEFORE_MS = 6_000;
+/** Enough for a client's p99. */
+const CALM = { requests: 1_000, msMin: 6_000, beforeMs: 1_000 };
 
 function singleFailures(mesh: Mesh): string[] {
   const zones = [...mesh.zones].filter(() => mesh.zones.size > 1);
@@ -58,25 +58,6 @@ function singleFailures(mesh: Mesh): string[] {
     ...services.flatMap(({ name, hosts }) => [`slow ${name} 10x`, `hang ${name}@${hosts[0]}`]),
   ];
   return [...new Set(phrases)];
-}
-
-/** Routes and Gateways lead to services that the calls do not name, so what they cover stays. */
-function standInsFor(mesh: Mesh, step: Step, calm: Waits): Waits {
-  const hosts = new Set(step.on === "hosts" ? step.hosts : []);
-  const routed = JSON.stringify(mesh.policies.filter(({ kind }) => /Route$/.test(String(kind))));
-  const known = new Map<string, boolean>();
-  const isHit = (name: string): boolean => {
-    const { hosts: own = [], steps = [] } = mesh.services.get(name) ?? {};
-    const result =
-      known.get(name) ??
-      ((step.on === "service" && step.service === name) ||
-        own.some((host) => hosts.has(host)) ||
-        routed.includes(`"name":"${name.split("/").at(-1)}"`) ||
-        steps.flat().some(({ to }) => isHit(to)));
-    known.set(name, result);
-    return result;
-  };
-  return new Map([...calm].filter(([name, waits]) => waits.length > 0 && !isHit(name)));
 }
 
 function rowOf(failure: string, runs: readonly RunResult[], isScreened: boolean): SweepRow {
@@ -99,45 +80,70 @@ function byHarm(one: SweepRow, other: SweepRow): number {
   return difference("harmed") || difference("errors") || difference("p99");
 }
 
-export async function sweep(options: SweepOptions, runner: Runner): Promise<Sweep> {
-  const { file, seeds, forMs, isFull } = options;
-  const mesh = new Mesh(file);
-  const [seed = 1] = seeds;
-  const scenarioOf = (name: string, times: Omit<Scenario, "name" | "steps" | "expectations">) => {
-    return { name, steps: name === "" ? [] : [readStep(name, mesh)], expectations: [], ...times };
-  };
-  const calmOrder = { file, scenario: scenarioOf("", { ...FULL, forMs }), seed, wantsWaits: true };
-  const [calm] = (await runner.runAll("without a fault", [calmOrder])) as [RunResult];
-  const lateMs = Object.fromEntries(
-    Object.entries(calm.scores).flatMap(([client, { p99 }]) =>
+function calmOrder({ file, forMs, seeds: [seed = 1] }: SweepOptions, mesh: Mesh): RunOrder {
+  const perSecond = Math.min(...mesh.clients.map((client) => client.perSecond));
+  const enoughMs = Math.max(CALM.msMin, Math.ceil(CALM.requests / perSecond) * 1_000);
+  const times = { beforeMs: CALM.beforeMs, forMs: Math.min(forMs, enoughMs), afterMs: 0 };
+  const scenario = { name: "no fault", steps: [], expectations: [], ...times };
+  return { file, scenario, seed, wantsWaits: true };
+}
+
+function lateMsOf({ scores }: RunResult): Record<string, number> {
+  return Object.fromEntries(
+    Object.entries(scores).flatMap(([client, { p99 }]) =>
       client === ALL || p99 === null ? [] : [[client, LATE_FACTOR * p99]],
     ),
   );
-  const fullOrders = (failures: readonly string[]) =>
-    failures.flatMap((failure) => {
-      const scenario = scenarioOf(failure, { ...FULL, forMs });
-      return seeds.map((each): RunOrder => ({ file, scenario, seed: each, lateMs }));
+}
+
+function rank(orders: readonly RunOrder[], runs: readonly RunResult[], isScreened = false) {
+  const byFailure = Map.groupBy(runs, (_, at) => (orders[at] as RunOrder).scenario.name);
+  return [...byFailure].map(([failure, own]) => rowOf(failure, own, isScreened)).sort(byHarm);
+}
+
+/** A run that has strained a stand-in may have missed an overload, so it is repeated without any. */
+async function runChecked(orders: readonly RunOrder[], runner: Runner): Promise<RunResult[]> {
+  const runs = await runner.runAll("the worst", orders);
+  const doubtful = orders.filter((_, at) => runs[at]?.strained.length !== 0);
+  const whole = doubtful.map((order) => ({ ...order, standIns: undefined }));
+  const again = await runner.runAll("the worst, with all services", whole);
+  return orders.map((order, at) => again[doubtful.indexOf(order)] ?? (runs[at] as RunResult));
+}
+
+/** `orders`: every failure with every seed. */
+async function screen(orders: readonly RunOrder[], mesh: Mesh, calm: Waits, runner: Runner) {
+  const [{ seed, scenario }] = orders as [RunOrder];
+  const short = orders
+    .filter((order) => order.seed === seed)
+    .map((order) => {
+      const standIns = standInsFor(mesh, order.scenario.steps[0] as Step, calm);
+      return { ...shortened(order, mesh), standIns };
     });
-  let failures = singleFailures(mesh);
-  let screened: SweepRow[] = [];
-  if (!isFull && runner.secondsFor(fullOrders(failures)) > FULL_SECONDS_MAX) {
-    const orders = failures.map((failure): RunOrder => {
-      const scenario = scenarioOf(failure, SCREENED);
-      const standIns = standInsFor(mesh, scenario.steps[0] as Step, calm.waits as Waits);
-      return { file, scenario, seed, lateMs, standIns };
-    });
-    const results = await runner.runAll("screening", orders);
-    screened = results.map((run, at) => rowOf(failures[at] as string, [run], true)).sort(byHarm);
-    failures = screened.splice(0, FULL_RUNS).map(({ failure }) => failure);
-  }
-  const results = await runner.runAll("full runs", fullOrders(failures));
-  const full = failures.map((failure, at) =>
-    rowOf(failure, results.slice(at * seeds.length, (at + 1) * seeds.length), false),
-  );
-  return {
-    lateMs,
-    calm: rowOf("no fault", [calm], false),
-    failures: [...full.sort(byHarm), ...screened],
-    warnings: calm.warnings,
-  };
+  const runs = await runner.runAll("screening", short);
+  const estimates = runs.map((run) => extrapolated(run, scenario.forMs));
+  const screened = rank(short, estimates, true);
+  const long = screened.slice(0, WORST).flatMap(({ failure }) => {
+    const isOwn = (order: RunOrder) => order.scenario.name === failure;
+    const at = short.findIndex(isOwn);
+    const standIns = withoutStrained(mesh, short[at]?.standIns ?? calm, runs[at]?.strained ?? []);
+    return orders.filter(isOwn).map((order) => ({ ...order, standIns }));
+  });
+  return [...rank(long, await runChecked(long, runner)), ...screened.slice(WORST)];
+}
+
+export async function sweep(options: SweepOptions, runner: Runner): Promise<Sweep> {
+  const { file, seeds, forMs, isFull } = options;
+  const mesh = new Mesh(file);
+  const [calm] = (await runner.runAll("no fault", [calmOrder(options, mesh)])) as [RunResult];
+  const lateMs = lateMsOf(calm);
+  const orders = singleFailures(mesh).flatMap((name) => {
+    const times = { beforeMs: BEFORE_MS, forMs, afterMs: 0 };
+    const scenario = { name, steps: [readStep(name, mesh)], expectations: [], ...times };
+    return seeds.map((seed): RunOrder => ({ file, scenario, seed, lateMs }));
+  });
+  const failures =
+    isFull || runner.secondsFor(orders) <= FULL_SECONDS_MAX
+      ? rank(orders, await runner.runAll("full runs", orders))
+      : await screen(orders, mesh, calm.waits as Waits, runner);
+  return { lateMs, calm: rowOf("no fault", [calm], false), failures, warnings: calm.warnings };
 }

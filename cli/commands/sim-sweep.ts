@@ -19,12 +19,12 @@ export const command: Command = {
   details:
     "Simulates the loss of each zone and host, the isolation of each zone, and each service ten " +
     "times slower and with one hanging instance. If that would take long, all are screened with " +
-    "shortcuts, and only the ten worst are run in full.",
+    "shortcuts, and only the ten worst are run for the whole time.",
   positionals: [input.MESH_ARGUMENT],
   flags: [
     input.FOR_FLAG,
     ...input.REHEARSAL_FLAGS,
-    { name: "full", kind: "switch", summary: "run every failure in full" },
+    { name: "full", kind: "switch", summary: "run every failure without shortcuts" },
   ],
   examples: ["grapevine sim sweep mesh.yaml", "grapevine sim sweep mesh.yaml --full --json"],
   async run(call) {
@@ -55,7 +55,8 @@ function formatSweep({ failures, calm }: Sweep, seeds: number, terminal: Termina
   const hidden = failures.length - shown.length;
   const notes = [
     `Simulated, ${seeds === 1 ? "one seed" : `mean and range of ${seeds} seeds`}. Late is over twice the client's usual p99.`,
-    shown.some(({ isScreened }) => isScreened) && "* Only screened: one short run, with shortcuts.",
+    shown.some(({ isScreened }) => isScreened) &&
+      "* Only screened: an estimate from one short run.",
     hidden > 0 && `${hidden} failures did less harm; --json lists all.`,
     guesses.length > 0 &&
       `These results rest on the guesses ${listNames(guesses)}; \`sim try\` follows them through.`,

@@ -4,6 +4,7 @@
  * one seed differ only by what was changed.
  */
 import { actorTypeOf, defineActor } from "../../core/actors/definition.ts";
+import { IdTable } from "../../core/collections/id-table.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { RequestHead, ResponseHead } from "../../core/http/message.ts";
 import { fieldValue, NO_FIELDS } from "../../core/http/syntax.ts";
@@ -21,6 +22,7 @@ import { ACTOR_METHOD, Calls, KEY_FIELD } from "./calls.ts";
 import { Evidence, type Waits } from "./evidence.ts";
 import { type Done, Flight } from "./flight.ts";
 import { Instance, type Job, type Trouble } from "./instance.ts";
+import { StandIns } from "./stand-ins.ts";
 
 const head = (status: number, headers = NO_FIELDS): ResponseHead => ({
   status,
@@ -37,7 +39,7 @@ const ANSWERS = {
 const REFUSED = new GrapevineError("upstream_refused", "the instance is down", { executed: "no" });
 const RESET = new GrapevineError("upstream_reset", "the instance was killed");
 /** Indexes of a request's draws. */
-const DRAW = { error: 2, time: 3, standIn: 4, calls: 16 };
+const DRAW = { error: 2, time: 3, calls: 16 };
 
 /** What an instance does for one attempt. */
 class Work implements Job, Exchange {
@@ -166,29 +168,30 @@ function after({ fleet: { world }, lane }: SimAgent, us: number, run: () => void
 
 export class Applications {
   readonly evidence: Evidence;
+  readonly standIns: StandIns;
   /** By key. */
-  readonly flights = new Map<number, Flight>();
+  readonly flights = new IdTable<Flight>();
   /** Requests sent through the mesh, counting every hop. */
   requests = 0;
   readonly #calls: Calls;
   readonly #services = new Map<ServiceKey, Service>();
-  readonly #standIns: Waits | undefined;
   /** They end with the process of their agent, since faults take whole hosts. */
   readonly #instances = new WeakMap<SimAgent, Map<Service, Map<string, Instance>>>();
   /** By "SERVICE@HOST". */
   readonly #troubles = new Map<string, readonly Trouble[]>();
 
-  /** Calls to the services in `standIns` bypass the mesh, and take one of the recorded times. */
   constructor(mesh: Mesh, standIns: Waits | undefined) {
     this.evidence = new Evidence(mesh);
     this.#calls = new Calls(mesh);
-    this.#standIns = standIns;
+    this.standIns = new StandIns(standIns);
     for (const service of mesh.services.values()) this.#services.set(service.key, service);
   }
 
   /** `done` is called once, and never before this returns; it is not called if the host is lost. */
-  call(agent: SimAgent, call: Call, key: number, parent: Flight | undefined, done: Done): Flight {
+  call(agent: SimAgent, call: Call, draw: number, parent: Flight | undefined, done: Done): Flight {
     const { world } = agent.fleet;
+    // V8 allocates no memory for a signed integer, and converts it to text faster.
+    const key = draw | 0;
     const flight = new Flight(call, key, parent, world.now);
     checkAncestors(flight);
     let isStarting = true;
@@ -265,13 +268,12 @@ export class Applications {
 
   #start(agent: SimAgent, flight: Flight, end: Done): (() => void) | undefined {
     const { call, key } = flight;
-    const recorded = call.gateway ? undefined : this.#standIns?.get(call.to);
-    if (recorded === undefined) {
+    const us = this.standIns.waitOf(flight);
+    if (us === undefined) {
       this.requests += 1;
       this.flights.set(key, flight);
       return this.#calls.start(agent, flight, end);
     }
-    const us = recorded[drawBelow(key, DRAW.standIn, recorded.length)] as number;
     after(agent, Math.abs(us), () => end(us < 0 ? `${call.to}: its own errors` : undefined));
     return undefined;
   }

@@ -32,6 +32,11 @@ export class Flight {
     this.parent = parent;
   }
 
+  /** Whether a request that led to this call has been served more than once. */
+  get isRepeated(): boolean {
+    return this.parent !== undefined && (this.parent.tries > 1 || this.parent.isRepeated);
+  }
+
   /** The cause of a timeout: where the call is held up. */
   get delay(): string {
     if (this.servedOn?.isOver || this.servedOn?.isPaused) return `${this.servedBy}: no answer`;
