@@ -1,4 +1,5 @@
 /** Asks all agents for the profile of their traffic, and answers them with that of this host. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { decode, encode } from "../../core/codec.ts";
 import { RECORDS_NEWEST_MAX } from "../../core/limits.ts";
 import type { Records } from "../../core/records.ts";
@@ -6,14 +7,16 @@ import { isWhole } from "../../core/trust/fields.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { ControlLoop } from "../../membership/control-loop.ts";
 import { type MeshProfile, type Profile, readProfile } from "../../observe/profile/contract.ts";
-import { layoutOf, profileOf } from "../../observe/profile/summarize.ts";
+import { layoutOf, profileSteps } from "../../observe/profile/summarize.ts";
 import { nameOfMember } from "../../observe/surroundings.ts";
 import type { ServedRequests } from "../telemetry/served-requests.ts";
 import { type Asker, ask, forEachPeer } from "./ask.ts";
 
 const KIND = "profile";
-/** A profile takes tens of milliseconds, so a peer must not make this agent compute one after another. */
+/** A profile takes a fifth of a second, so a peer must not make this agent compute one after another. */
 const REUSED_MS = 3_000;
+/** Between its steps. A request needs several turns of the event loop. */
+const PAUSE_MS = 10;
 
 export interface ProfileSources extends Asker {
   readonly records: Records;
@@ -23,7 +26,7 @@ export interface ProfileSources extends Asker {
 
 export class ProfileSearch {
   readonly #sources: ProfileSources;
-  #answer: { readonly bytes: Uint8Array; readonly at: number } | undefined;
+  #answer: { readonly bytes: Promise<Uint8Array>; readonly at: number } | undefined;
 
   constructor(sources: ProfileSources) {
     this.#sources = sources;
@@ -41,7 +44,7 @@ export class ProfileSearch {
       // A busy agent may miss the first deadline, but has its answer ready for the second.
       const askOnce = async () => (await ask(this.#sources, member, question)).reply;
       const reply = member.self
-        ? encode(this.#own(lastMs))
+        ? await this.#own(lastMs)
         : ((await askOnce()) ?? (await askOnce()));
       const profile = reply && readProfile(decode(reply));
       if (profile === undefined) silent.push(nameOfMember(member));
@@ -51,16 +54,16 @@ export class ProfileSearch {
   }
 
   /** The answer to another agent; undefined if it asks for something else. */
-  answer({ kind, lastMs }: Record<string, unknown>): Uint8Array | undefined {
+  answer({ kind, lastMs }: Record<string, unknown>): Promise<Uint8Array> | undefined {
     if (kind !== KIND || !isWhole(lastMs, Number.MAX_SAFE_INTEGER)) return undefined;
     const { clock } = this.#sources;
     if (this.#answer === undefined || clock.now() - this.#answer.at >= REUSED_MS) {
-      this.#answer = { bytes: encode(this.#own(lastMs)), at: clock.now() };
+      this.#answer = { bytes: this.#own(lastMs), at: clock.now() };
     }
     return this.#answer.bytes;
   }
 
-  #own(lastMs: number): Profile {
+  async #own(lastMs: number): Promise<Uint8Array> {
     const { clock, records, served, control, view } = this.#sources;
     const { members, self } = view();
     const items = records.newest();
@@ -73,6 +76,11 @@ export class ProfileSearch {
         .map(({ id, ms }) => ({ isSameZone: zoneOf(id) === zoneOf(self), ms }));
     });
     const visits = served.visits(clock.wall() - clock.now());
-    return { ...profileOf(visits, sent, clock.wall(), lastMs), roundTrips };
+    const steps = profileSteps(visits, sent, clock.wall(), lastMs);
+    for (;;) {
+      await sleep(PAUSE_MS);
+      const step = steps.next();
+      if (step.done) return encode({ ...step.value, roundTrips });
+    }
   }
 }

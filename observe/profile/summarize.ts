@@ -23,6 +23,8 @@ import {
   withServices,
 } from "./join.ts";
 
+type Traffic = Omit<Profile, "roundTrips">;
+
 /** Values in the samples of all services together; an answer has 256 KiB at most. */
 const VALUES_MAX = 12_000;
 const SERVICE_VALUES_MAX = 400;
@@ -158,13 +160,22 @@ function isModelled({ record: { kind, destination, traceparent } }: Sent): boole
   return kind === "actor" ? traceparent !== null : kind === "http" && destination === "mesh";
 }
 
-/** Of the last `lastMs`, or of as much as both buffers reach back. */
-export function profileOf(
+/** `profileSteps` without its pauses. */
+export function profileOf(...sources: Parameters<typeof profileSteps>): Traffic {
+  const steps = profileSteps(...sources);
+  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
+}
+
+/**
+ * Of the last `lastMs`, or of as much as both buffers reach back. It yields between its steps, so that an
+ * agent can serve requests meanwhile.
+ */
+export function* profileSteps(
   visits: Kept<Visit>,
   sent: Kept<Sent>,
   nowMs: number,
   lastMs: number,
-): Omit<Profile, "roundTrips"> {
+): Generator<void, Traffic> {
   const earliest = (times: readonly number[]) =>
     times.reduce((min, ms) => Math.min(min, ms), nowMs);
   const fromMs = Math.max(
@@ -174,12 +185,16 @@ export function profileOf(
   );
   const calls = withServices(visits.items, sent.items.filter(isModelled));
   const recent = calls.filter(({ record }) => endOf(record) >= fromMs);
+  yield;
   // The calls of a request that began earlier may have been dropped.
   const served = join(visits.items, calls).filter(({ atMs }) => atMs >= fromMs);
+  yield;
   const byService = [...Map.groupBy(served, ({ service }) => service)];
   const size = Math.min(SERVICE_VALUES_MAX, Math.floor(VALUES_MAX / byService.length));
   const services = byService.map(([service, own]) => serviceOf(service, own, size));
+  yield;
   const edges = edgesOf(recent, served).sort((one, other) => other.calls - one.calls);
+  yield;
   const starts = [...served.map(({ atMs }) => atMs), ...recent.map(({ record }) => endOf(record))];
   return {
     spanMs: nowMs - fromMs,
