@@ -7,6 +7,8 @@ import type { RunOrder } from "./run.ts";
 const REQUESTS_PER_CPU_SECOND = 28_000;
 /** Hosts that gossip for a second. */
 const HOST_SECONDS_PER_CPU_SECOND = 4_000;
+/** Each host builds its own view of all others. */
+const HOST_PAIRS_PER_CPU_SECOND = 20_000;
 
 export interface Cost {
   /** Each is remembered until the end of the run. */
@@ -36,8 +38,9 @@ export function costOf({ file, scenario, standIns, flipped }: RunOrder): Cost {
   const { beforeMs, forMs, afterMs } = scenario;
   const hostSeconds = (mesh.hosts.length * (beforeMs + forMs + afterMs)) / 1_000;
   const perCpuSecond = REQUESTS_PER_CPU_SECOND / mesh.hosts.length ** 0.25;
-  return {
-    clientRequests,
-    cpuSeconds: requests / perCpuSecond + hostSeconds / HOST_SECONDS_PER_CPU_SECOND,
-  };
+  const cpuSeconds =
+    mesh.hosts.length ** 2 / HOST_PAIRS_PER_CPU_SECOND +
+    hostSeconds / HOST_SECONDS_PER_CPU_SECOND +
+    requests / perCpuSecond;
+  return { clientRequests, cpuSeconds };
 }
