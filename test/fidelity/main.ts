@@ -1,7 +1,7 @@
 /**
  * `npm run fidelity [-- --runs N --only TEXT]`: captures a real shop, predicts scenarios from that
  * file, and compares each prediction with real runs that have the same arrivals. Exits with 1 if one is
- * missed. It takes twenty minutes, and needs an idle machine.
+ * missed. It takes 25 minutes, and needs an idle machine.
  */
 import { parseArgs } from "node:util";
 import { formatTable } from "../../cli/text-table.ts";
