@@ -13,6 +13,8 @@ const SHORT = { requests: 2_000, secondsMin: 4, secondsMax: 10 };
 
 /** Routes and Gateways lead to services that the calls do not name, so what they cover stays. */
 export function standInsFor(mesh: Mesh, step: Step, calm: Waits): Waits {
+  // A partition hits the services on both of its sides.
+  if (step.on === "hosts" && step.verb === "cut") return new Map();
   const hosts = new Set(step.on === "hosts" ? step.hosts : []);
   const routed = JSON.stringify(mesh.policies.filter(({ kind }) => /Route$/.test(String(kind))));
   const known = new Map<string, boolean>();

@@ -47,7 +47,7 @@ const FULL_SECONDS_MAX = 30;
 const WORST = 10;
 const BEFORE_MS = 6_000;
 /** Enough for a client's p99. */
-const CALM = { requests: 1_000, msMin: 6_000, beforeMs: 1_000 };
+const CALM = { requests: 1_000, msMin: 6_000, msMax: 30_000, beforeMs: 1_000 };
 
 function singleFailures(mesh: Mesh): string[] {
   const zones = [...mesh.zones].filter(() => mesh.zones.size > 1);
@@ -80,10 +80,10 @@ function byHarm(one: SweepRow, other: SweepRow): number {
   return difference("harmed") || difference("errors") || difference("p99");
 }
 
-function calmOrder({ file, forMs, seeds: [seed = 1] }: SweepOptions, mesh: Mesh): RunOrder {
+function calmOrder({ file, seeds: [seed = 1] }: SweepOptions, mesh: Mesh): RunOrder {
   const perSecond = Math.min(...mesh.clients.map((client) => client.perSecond));
   const enoughMs = Math.max(CALM.msMin, Math.ceil(CALM.requests / perSecond) * 1_000);
-  const times = { beforeMs: CALM.beforeMs, forMs: Math.min(forMs, enoughMs), afterMs: 0 };
+  const times = { beforeMs: CALM.beforeMs, forMs: Math.min(CALM.msMax, enoughMs), afterMs: 0 };
   const scenario = { name: "no fault", steps: [], expectations: [], ...times };
   return { file, scenario, seed, wantsWaits: true };
 }
@@ -94,6 +94,10 @@ function lateMsOf({ scores }: RunResult): Record<string, number> {
       client === ALL || p99 === null ? [] : [[client, LATE_FACTOR * p99]],
     ),
   );
+}
+
+function neverLateWarning(client: string): string {
+  return `${client} had no successful request without a fault, so its requests never count as late`;
 }
 
 function rank(orders: readonly RunOrder[], runs: readonly RunResult[], isScreened = false) {
@@ -145,5 +149,9 @@ export async function sweep(options: SweepOptions, runner: Runner): Promise<Swee
     isFull || runner.secondsFor(orders) <= FULL_SECONDS_MAX
       ? rank(orders, await runner.runAll("full runs", orders))
       : await screen(orders, mesh, calm.waits as Waits, runner);
-  return { lateMs, calm: rowOf("no fault", [calm], false), failures, warnings: calm.warnings };
+  const unknown = new Set(mesh.clients.map(({ name }) => name)).difference(
+    new Set(Object.keys(lateMs)),
+  );
+  const warnings = [...calm.warnings, ...[...unknown].map(neverLateWarning)];
+  return { lateMs, calm: rowOf("no fault", [calm], false), failures, warnings };
 }

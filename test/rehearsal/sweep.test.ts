@@ -62,6 +62,20 @@ spec:
   expect(await errorsOf(false)).toBe(errors);
 });
 
+it("sees that a zone which is cut off loses the services outside it", async () => {
+  const text = `
+zones: { east: [a], west: [b] }
+clients: [{ to: web, rate: 5, timeout: 2s }, { to: web, name: rare, rate: 0.0001 }]
+services:
+  web: { hosts: [a], time: 1ms, calls: [stock] }
+  stock: { hosts: [b], time: 1ms }`;
+  const options = { file: readMeshText(text, "mesh"), seeds: [1], forMs: 8_000, isFull: false };
+  await using runner = new Hurried({ threads: 1 });
+  const { failures, warnings } = await sweep(options, runner);
+  expect(failures.find(({ failure }) => failure === "cut east")?.errors?.mean).toBe(1);
+  expect(warnings).toEqual([expect.stringMatching(/^rare .* never count as late/)]);
+});
+
 it("does not take the moment in which a host is lost for lasting harm", () => {
   const mesh = `
 zones: { z: [a, b, c] }
