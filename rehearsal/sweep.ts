@@ -149,9 +149,9 @@ export async function sweep(options: SweepOptions, runner: Runner): Promise<Swee
     isFull || runner.secondsFor(orders) <= FULL_SECONDS_MAX
       ? rank(orders, await runner.runAll("full runs", orders))
       : await screen(orders, mesh, calm.waits as Waits, runner);
-  const unknown = new Set(mesh.clients.map(({ name }) => name)).difference(
-    new Set(Object.keys(lateMs)),
-  );
-  const warnings = [...calm.warnings, ...[...unknown].map(neverLateWarning)];
+  const unknown = mesh.clients
+    .map(({ name }) => name)
+    .filter((name) => !Object.hasOwn(lateMs, name));
+  const warnings = [...calm.warnings, ...new Set(unknown.map(neverLateWarning))];
   return { lateMs, calm: rowOf("no fault", [calm], false), failures, warnings };
 }
