@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { largeMesh } from "../../bench/rehearsal/large-mesh.ts";
 import { readMeshText } from "../../rehearsal/files/mesh-file.ts";
 import { Mesh } from "../../rehearsal/mesh.ts";
-import { type RunResult, run } from "../../rehearsal/run.ts";
+import { type RunOrder, type RunResult, run } from "../../rehearsal/run.ts";
 import { Runner } from "../../rehearsal/runner.ts";
 import { extrapolated, shortened } from "../../rehearsal/screening.ts";
 import { sweep } from "../../rehearsal/sweep.ts";
@@ -12,6 +12,14 @@ import { orderOf } from "./fixture.ts";
 class Hurried extends Runner {
   override secondsFor(): number {
     return 1_000;
+  }
+}
+
+/** As if retries had begun only after the short runs. */
+class Surprised extends Hurried {
+  override async runAll(what: string, orders: readonly RunOrder[]): Promise<RunResult[]> {
+    const runs = await super.runAll(what, orders);
+    return what === "screening" ? runs.map((each) => ({ ...each, strained: [] })) : runs;
   }
 }
 
@@ -52,14 +60,16 @@ spec:
 `;
   const options = { file: readMeshText(text, "mesh"), seeds: [1], forMs: 30_000 };
   await using runner = new Hurried({ threads: 1 });
-  const errorsOf = async (isFull: boolean) => {
-    const { failures } = await sweep({ ...options, isFull }, runner);
+  const errorsOf = async (isFull: boolean, by = runner) => {
+    const { failures } = await sweep({ ...options, isFull }, by);
     return failures.find(({ failure }) => failure === "slow prices 10x")?.errors?.mean;
   };
   const errors = await errorsOf(true);
   // The client of `web` sends only half of the requests.
   expect(errors).toBeGreaterThan(0.65);
   expect(await errorsOf(false)).toBe(errors);
+  await using surprised = new Surprised({ threads: 1 });
+  expect(await errorsOf(false, surprised)).toBe(errors);
 });
 
 it("sees that a zone which is cut off loses the services outside it", async () => {
