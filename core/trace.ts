@@ -39,6 +39,7 @@ export interface Propagation {
 
 /** 16 hexadecimal digits. */
 export function createRequestId(random: Random): string {
+  // Stored plans keep their hashes only while the draws come in this order.
   const low = random.word();
   return requestIdOf(random.word(), low);
 }

@@ -58,9 +58,9 @@ export function shortened(order: RunOrder, { clients }: Mesh): RunOrder {
 export function extrapolated(result: RunResult, forMs: number): RunResult {
   const during = result.seconds.slice(BEFORE_MS / 1_000);
   const seen = Math.min(1, (during.length * 1_000) / forMs);
-  const late = during.slice(Math.floor(during.length / 2));
+  const secondHalf = during.slice(Math.floor(during.length / 2));
   const sumOf = (count: "sent" | "failed" | "harmed") =>
-    late.reduce((sum, second) => sum + second[count], 0);
+    secondHalf.reduce((sum, second) => sum + second[count], 0);
   const score = result.scores[ALL];
   if (score === undefined || sumOf("sent") === 0) return result;
   const shareOf = (share: number | null, count: "failed" | "harmed") =>
