@@ -19,6 +19,7 @@ export const command: Command = {
     await using store = await openStore(locationOf(call), fresh);
     for (const { message } of await store.checkServing())
       call.terminal.err(`warning: ${message}\n`);
+    await store.awaitStandby();
     const { name, id } = store;
     const created = id === fresh.id;
     return print(call, { store: name, id, created }, () =>

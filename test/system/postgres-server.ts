@@ -13,6 +13,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import pg from "pg";
+import { eventually } from "../integration/fleet.ts";
 import { findProgram } from "../programs/programs.ts";
 
 export async function freePort(): Promise<number> {
@@ -43,15 +44,23 @@ export class PostgresServer implements AsyncDisposable {
     if (uid !== undefined) chownSync(this.#folder, uid, gid);
   }
 
-  /** With `primary`, starts a standby of that server. */
-  static async create(primary?: PostgresServer): Promise<PostgresServer> {
+  /** With `primary`, starts a standby of that server, or a server on a snapshot of its files. */
+  static async create(
+    primary?: PostgresServer,
+    as: "standby" | "snapshot" = "standby",
+  ): Promise<PostgresServer> {
     const server = new PostgresServer(await freePort());
-    const from = ["-h", "127.0.0.1", "-p", `${primary?.port}`, "-R", "-c", "fast"];
+    const from = ["-h", "127.0.0.1", "-p", `${primary?.port}`, "-c", "fast"];
+    if (as === "standby") from.push("-R");
     const common = ["-D", server.#data, "-U", "postgres", "--no-sync"];
     if (primary === undefined) await server.#run("initdb", ...common, "-A", "trust", "--no-locale");
     else await server.#run("pg_basebackup", ...common, ...from);
-    const settings = "listen_addresses = '127.0.0.1'\nunix_socket_directories = ''\n";
-    appendFileSync(join(server.#data, "postgresql.conf"), settings);
+    const settings = [
+      "listen_addresses = '127.0.0.1'",
+      "unix_socket_directories = ''",
+      "wal_retrieve_retry_interval = 100ms",
+    ];
+    appendFileSync(join(server.#data, "postgresql.conf"), `${settings.join("\n")}\n`);
     await server.start();
     return server;
   }
@@ -81,6 +90,22 @@ export class PostgresServer implements AsyncDisposable {
     } finally {
       await client.end();
     }
+  }
+
+  /** Resolves once commits wait for a standby, which must be running. */
+  async requireStandby(): Promise<void> {
+    await this.sql("ALTER SYSTEM SET synchronous_standby_names = '*'");
+    await this.sql("SELECT pg_reload_conf()");
+    const standbys = () => this.sql("SELECT 1 FROM pg_stat_replication WHERE sync_state = 'sync'");
+    await eventually("the standby", 60_000, standbys, ({ length }) => length > 0);
+    // The checkpointer tells the other processes, and reads the setting before a checkpoint.
+    await this.sql("CHECKPOINT");
+  }
+
+  /** Calls `action` with each process whose commit waits for the standby. Returns their number. */
+  async interruptWaits(action: "pg_cancel_backend" | "pg_terminate_backend"): Promise<number> {
+    const sql = `SELECT ${action}(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'`;
+    return (await this.sql(sql)).length;
   }
 
   start(): Promise<void> {

@@ -10,8 +10,9 @@ export interface PostgresPool {
 export interface PostgresClient {
   query(text: string, values?: unknown[]): Promise<{ rows: unknown[] }>;
   release(destroy?: boolean): void;
-  on(event: "error", listener: (error: Error) => void): unknown;
-  off(event: "error", listener: (error: Error) => void): unknown;
+  /** A wrapper of the client must pass on both events: a commit that is not safe yields only a notice. */
+  on(event: "error" | "notice", listener: (error: Error) => void): unknown;
+  off(event: "error" | "notice", listener: (error: Error) => void): unknown;
 }
 
 /** The first contents of a store that is created. */
@@ -33,6 +34,8 @@ export interface Driver {
   risks(): Promise<readonly string[]>;
   /** From now on, `page` shows the store as it is at this moment, and nothing may be written. */
   freeze(): Promise<void>;
+  /** Resolves once a synchronous standby, if there is one, has all that could be read so far. */
+  awaitStandby?(): Promise<void>;
   close(): Promise<void>;
 }
 

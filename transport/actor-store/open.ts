@@ -89,6 +89,11 @@ export class OpenStore implements ActorStore, AsyncDisposable {
     return this.#driver.freeze();
   }
 
+  /** Resolves once a failover would keep all that could be read so far. */
+  async awaitStandby(): Promise<void> {
+    await this.#driver.awaitStandby?.();
+  }
+
   close(): Promise<void> {
     return this.#driver.close();
   }

@@ -6,6 +6,7 @@ import { GrapevineError } from "../../core/errors.ts";
 import type { SqlRow } from "./columns.ts";
 import { damaged, missing, type PostgresClient, type PostgresPool } from "./contract.ts";
 import { RAISED } from "./postgres-schema.ts";
+import { HEAR_WARNINGS, isWaitCanceled, type Notice } from "./postgres-standby.ts";
 
 const CONNECTIONS = 4;
 const CONNECT_TIMEOUT_MS = 5_000;
@@ -55,6 +56,22 @@ export class PostgresConnection {
 
   readonly query: Query = async (text, values, timeoutMs) => {
     if (this.#pinned !== undefined) return await this.#pinned.query(text, values, timeoutMs);
+    return await this.#queryAlone(text, values, timeoutMs);
+  };
+
+  /** Resolves once the standby has all that was visible before. `barrier` is from `barrierSql`. */
+  async awaitStandby(barrier: string): Promise<void> {
+    try {
+      await this.#queryAlone(`SELECT ${barrier}`);
+    } catch (thrown) {
+      const { short, message, saved, retryable } = thrown as GrapevineError;
+      if (saved === "no") throw thrown;
+      const remedy = "check that its synchronous standby runs, or read from the standby";
+      throw new GrapevineError(short, `${message}; ${remedy}`, { retryable, cause: thrown });
+    }
+  }
+
+  readonly #queryAlone: Query = async (text, values, timeoutMs) => {
     const session = await this.#connect();
     try {
       return await session.query(text, values, timeoutMs);
@@ -68,7 +85,7 @@ export class PostgresConnection {
     const session = await this.#connect();
     try {
       await session.query(
-        "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = on",
+        `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL synchronous_commit = on; SELECT ${HEAR_WARNINGS}`,
       );
       const result = await work(session.query);
       await session.query("COMMIT");
@@ -118,17 +135,24 @@ class Session {
   isBroken = false;
   readonly #name: string;
   readonly #client: PostgresClient;
+  #isWaitCanceled = false;
+  readonly #onNotice = (notice: Notice) => {
+    this.#isWaitCanceled ||= isWaitCanceled(notice);
+  };
 
   constructor(name: string, client: PostgresClient) {
     this.#name = name;
     this.#client = client;
     // The running statement is rejected as well.
     client.on("error", ignore);
+    client.on("notice", this.#onNotice);
   }
 
   readonly query: Query = async (text, values, timeoutMs = QUERY_TIMEOUT_MS) => {
     try {
-      return (await within(timeoutMs, this.#client.query(text, values))).rows as SqlRow[];
+      const { rows } = await within(timeoutMs, this.#client.query(text, values));
+      if (this.#isWaitCanceled) throw new Error("the wait for its standby was canceled");
+      return rows as SqlRow[];
     } catch (thrown) {
       const error = explain(this.#name, thrown, true);
       // A new connection may reach the new primary.
@@ -138,6 +162,7 @@ class Session {
   };
 
   release(): void {
+    this.#client.off("notice", this.#onNotice);
     if (!this.isBroken) this.#client.off("error", ignore);
     this.#client.release(this.isBroken);
   }

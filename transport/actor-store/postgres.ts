@@ -29,6 +29,7 @@ import { type Driver, damaged, type NewStore, type PostgresPool, tooNew } from "
 import { binaryArray } from "./postgres-arrays.ts";
 import { PostgresConnection } from "./postgres-connection.ts";
 import { COMMIT_LISTS, LISTS, type ListName, SCHEMA, SQL_TYPES } from "./postgres-schema.ts";
+import { barrierSql, HEAR_WARNINGS, MAY_EMIT_MESSAGES } from "./postgres-standby.ts";
 
 type Operations = { readonly [Name in Operation]: (input: Input<Name>) => Promise<Output<Name>> };
 type Bytes = Uint8Array;
@@ -37,6 +38,9 @@ type Bytes = Uint8Array;
 const LONG_TIMEOUT_MS = 600_000;
 /** Keeps two programs from creating the store at once: "grapevin" in ASCII. */
 const CREATION_LOCK = "7454127460278757742";
+
+/** What these return is shown to operators, and they may write nothing that would wait for the standby. */
+const OPERATORS_READS: ReadonlySet<Operation> = new Set(["describe", "page", "retry", "setStatus"]);
 
 /** With `fresh`, creates the store unless it exists. */
 export async function openPostgres(
@@ -50,19 +54,31 @@ export async function openPostgres(
     const [{ id, format } = {}] = await query("SELECT * FROM grapevine.store");
     if (Number(format) > STORE_FORMAT) throw tooNew(name, Number(format));
     if (typeof id !== "string") throw damaged(name, "it has no id");
-    const functions = functionsOf(connection, id);
+    const [{ may } = {}] = await query(MAY_EMIT_MESSAGES);
+    const barrier = barrierSql(may === true);
+    const functions = functionsOf(connection, id, barrier);
     const operations = {
       ...readOperations(functions),
       ...writeOperations(functions),
       ...operatorOperations(connection),
     };
+    let isFrozen = false;
     return {
       name,
       id,
       place: await placeOf(connection),
-      run: (operation, input) => (operations as Operations)[operation](input),
+      run(operation, input) {
+        const output = (operations as Operations)[operation](input);
+        if (isFrozen || !OPERATORS_READS.has(operation)) return output;
+        return output.then((found) => connection.awaitStandby(barrier).then(() => found));
+      },
       risks: () => risksOf(connection),
-      freeze: () => connection.freeze(),
+      async freeze() {
+        await connection.freeze();
+        await connection.awaitStandby(barrier);
+        isFrozen = true;
+      },
+      awaitStandby: () => connection.awaitStandby(barrier),
       close: () => connection.close(),
     };
   } catch (error) {
@@ -122,9 +138,11 @@ function arraysOf(list: ListName, items: readonly object[]): Buffer[] {
 }
 
 /** Calls the functions of the schema. */
-function functionsOf(connection: PostgresConnection, id: string) {
-  const call = (name: string, values: readonly unknown[], select = "*") => {
-    const marks = [id, ...values].map((_value, at) => `$${at + 1}`).join(", ");
+function functionsOf(connection: PostgresConnection, id: string, barrier: string) {
+  /** `first` is an expression that is true. It is evaluated even if the function returns no rows. */
+  const call = (name: string, values: readonly unknown[], select = "*", first = HEAR_WARNINGS) => {
+    const store = first === "" ? "$1" : `CASE WHEN ${first} THEN $1::text END`;
+    const marks = [store, ...values.map((_value, at) => `$${at + 2}`)].join(", ");
     return connection.query(`SELECT ${select} FROM grapevine.${name}(${marks}) AS answer`, [
       id,
       ...values,
@@ -135,22 +153,30 @@ function functionsOf(connection: PostgresConnection, id: string) {
     name: string,
     list: ListName,
     items: readonly object[],
-    select?: string,
+    select = "*",
+    first = "",
   ) => {
     const groups = items.map((): SqlRow[] => []);
-    for (const row of await call(name, arraysOf(list, items), select))
+    for (const row of await call(name, arraysOf(list, items), select, first))
       groups[Number(row["ord"]) - 1]?.push(row);
     return groups;
   };
-  return { call, lookUp };
+  return { call, lookUp, barrier };
 }
 
 type Functions = ReturnType<typeof functionsOf>;
 
-function readOperations({ lookUp }: Functions) {
+/**
+ * A read waits for the standby if an answer could rest on its result. A token only confirms a state that
+ * is safe already, and without a row, receipt or message, there is nothing that a failover could undo.
+ */
+function readOperations({ lookUp, barrier }: Functions) {
+  const safeRows = `*, ${barrier} AS is_safe`;
+  const safeMessages = `ord, read_at_ms, (message).*,
+    CASE WHEN (message).id IS NOT NULL THEN ${barrier} END AS is_safe`;
   return {
     load: async (actors) =>
-      (await lookUp("load", "actor", actors)).map(
+      (await lookUp("load", "actor", actors, safeRows)).map(
         ([{ token = ABSENT, version = 0, state = null } = {}]) => ({
           token: Number(token),
           version: Number(version),
@@ -160,7 +186,7 @@ function readOperations({ lookUp }: Functions) {
     tokens: async (actors) =>
       (await lookUp("tokens", "actor", actors)).map(([row]) => Number(row?.["token"] ?? ABSENT)),
     receipts: async (wanted) =>
-      (await lookUp("find_receipts", "wanted", wanted)).map(([row], at) => {
+      (await lookUp("find_receipts", "wanted", wanted, safeRows)).map(([row], at) => {
         const { fingerprint, result } = (row ?? {}) as { fingerprint: Bytes; result: Bytes };
         return row ? { id: wanted[at]?.id ?? "", fingerprint, result } : null;
       }),
@@ -172,12 +198,13 @@ function readOperations({ lookUp }: Functions) {
         most: range.limit,
         reverse: Number(range.reverse),
       }));
-      return (await lookUp("find_entries", "span", spans)).map((rows, at) =>
+      // An entry may be missing because of a deletion that the standby lacks.
+      return (await lookUp("find_entries", "span", spans, "*", barrier)).map((rows, at) =>
         sortedEntries(rows, ranges[at]?.reverse === true),
       );
     },
     inboxes: async (actors) =>
-      (await lookUp("inboxes", "actor", actors, "ord, read_at_ms, (message).*")).map(inboxOf),
+      (await lookUp("inboxes", "actor", actors, safeMessages)).map(inboxOf),
   } satisfies Partial<Operations>;
 }
 

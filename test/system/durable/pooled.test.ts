@@ -1,30 +1,11 @@
-import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
 import { connect } from "../../../index.ts";
 import { Fleet } from "../../integration/fleet.ts";
-import { findProgram, isMissing } from "../../programs/programs.ts";
-import { account, freePort, PostgresServer } from "../postgres-server.ts";
+import { isMissing } from "../../programs/programs.ts";
+import { startPgBouncer } from "../pgbouncer.ts";
+import { freePort, PostgresServer } from "../postgres-server.ts";
 import { Hosts, PATIENTLY, payDuring, TIMEOUT_MS } from "./hosts.ts";
-
-/** Two server connections for all hosts, so that no statement finds the session of the last. */
-function startPgBouncer(folder: string, port: number, server: PostgresServer): ChildProcess {
-  const file = join(folder, "pgbouncer.ini");
-  const lines = [
-    "[databases]",
-    `postgres = host=127.0.0.1 port=${server.port} user=postgres`,
-    "[pgbouncer]",
-    ...["listen_addr = 127.0.0.1", `listen_port = ${port}`, "unix_socket_dir =", "auth_type = any"],
-    ...["pool_mode = transaction", "default_pool_size = 2", "server_login_retry = 1"],
-  ];
-  writeFileSync(file, lines.join("\n"));
-  chmodSync(folder, 0o711);
-  const child = spawn(`${findProgram("pgbouncer")}`, [file], { ...account(), stdio: "ignore" });
-  onTestFinished(() => void child.kill("SIGKILL"));
-  return child;
-}
 
 it.skipIf(isMissing("postgres", "pgbouncer"))(
   "durable actors lose and double nothing with their store behind the mesh and PgBouncer",
