@@ -64,7 +64,7 @@ export function checkInvite(
 
 /**
  * Resolves once the host has a valid certificate, or knows that the mesh holds none for it. With an invite,
- * it waits for an issuer as long as it takes, and throws `certificate_rejected` if one refuses for good.
+ * it waits for an issuer for `timeoutMs`, and throws `certificate_rejected` if one refuses for good.
  * `peers`: HOST:PORT of the members that it remembers.
  */
 export async function enrol(
@@ -72,10 +72,12 @@ export async function enrol(
   host: HostIdentity,
   peers: readonly string[],
   logger: Logger,
+  timeoutMs = Infinity,
 ): Promise<void> {
   const { credentials } = host;
   if (credentials.isValid(Date.now() as WallMillis)) return;
   const { own } = credentials;
+  const dueAt = performance.now() + timeoutMs;
   const options = {
     credentials,
     clock: new SystemClock(),
@@ -102,9 +104,14 @@ export async function enrol(
     if (refusal === undefined) break;
     const { code, reason } = refusal;
     if (code === "invalid" || code === "declined") throw refused(reason);
+    const leftMs = dueAt - performance.now();
+    if (leftMs <= 0) {
+      const what = `could not enrol within ${timeoutMs / 1_000} s: ${reason}`;
+      throw new GrapevineError("not_joined", `${what}; try again, or raise joinTimeoutMs`);
+    }
     if (reason !== said) logger.warn(`cannot enrol yet, and will keep trying: ${reason}`);
     said = reason;
-    await sleep(backoffMs(FIRST_RETRY_MS, RETRY_MS_MAX, failures, random));
+    await sleep(Math.min(leftMs, backoffMs(FIRST_RETRY_MS, RETRY_MS_MAX, failures, random)));
   }
   host.save();
   const { name, notAfter } = credentials.own ?? { notAfter: 0 };
