@@ -33,6 +33,10 @@ export function isTroubled(host: HostCondition): boolean {
   return hasFailingStore(host) || host.stuck + host.failedMessages > 0 || isLate(host);
 }
 
+export function refusesCalls({ mismatch }: HostCondition): boolean {
+  return mismatch === "running";
+}
+
 function hasFailingStore({ storeError, storeFailingMs }: HostCondition): boolean {
   return storeError !== "" && storeFailingMs >= STORE_FAILING_MS;
 }
@@ -66,6 +70,8 @@ export function actorHostRows(service: string, { surroundings, parts }: Facts): 
 
 export const actorFindings: FindingsOf = ({ parts, at }) =>
   [...actorHostsOf(parts)].flatMap(([service, hosts]) => {
+    // That is the cause of whatever else they report, and has a rule of its own.
+    if (hosts.some(refusesCalls)) return [];
     const type = actorTypeOf(service as ServiceKey);
     const store = failingStore(type, hosts, at);
     const found = store
@@ -79,7 +85,9 @@ export const actorFindings: FindingsOf = ({ parts, at }) =>
 /** A failing store is the cause of the failing calls of its type, which are then not reported as well. */
 export function isExplainedByStore({ rule, service }: Finding, all: readonly Finding[]): boolean {
   if (rule !== "service_errors") return false;
-  return all.some((each) => each.rule === "actor_store" && each.service === service);
+  const isCause = (each: Finding) =>
+    each.rule === "actor_store" || (each.rule === "store_mismatch" && each.level === "critical");
+  return all.some((each) => isCause(each) && each.service === service);
 }
 
 type Found = Omit<Finding, "id" | "service" | "node"> | undefined;

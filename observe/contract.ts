@@ -42,7 +42,7 @@ export const RULES = [
   ...["no_instance", "unknown_service", "service_errors", "instance_errors", "slow_instance"],
   ...["failing_check", "conflict", "retries_exhausted", "refused_caller", "limit"],
   ...["injected_fault", "requirement"],
-  ...["actor_store", "stuck_actor", "late_messages", "failing_messages"],
+  ...["actor_store", "store_mismatch", "stuck_actor", "late_messages", "failing_messages"],
   ...["silent_node", "dead_node", "suspect_node", "unreachable_node", "views_differ"],
   ...["certificate", "starved_node", "unready_node", "revoked_node"],
   ...["no_issuer", "renewal", "forging_node"],

@@ -76,6 +76,9 @@ export interface HostCondition {
   readonly dueMs: number | null;
   readonly storeError: string;
   readonly storeFailingMs: number;
+  /** Its store is not that of the other hosts: it refuses calls, or was not allowed to start. */
+  readonly mismatch?: "running" | "refused";
+  readonly mismatchSince?: number;
 }
 
 export interface TrustCondition {
@@ -260,7 +263,7 @@ const unreached = row<UnreachedAddress>({ address: text, from: text, why: text, 
 const detour = row({ agent: text, ms: count });
 const waiting = row({ agent: text, count });
 const activations = row({ service: text, instance: text, count });
-const actorHost = row<HostCondition>({
+const hostVitals = row<Omit<HostCondition, "mismatch" | "mismatchSince">>({
   service: text,
   instance: text,
   commitMs: orNull(number),
@@ -273,6 +276,14 @@ const actorHost = row<HostCondition>({
   storeError: or(text, ""),
   storeFailingMs: or(count, 0),
 });
+const storeMismatch = row<Pick<HostCondition, "mismatch" | "mismatchSince">>({
+  mismatch: oneOf("running", "refused"),
+  mismatchSince: count,
+});
+function actorHost(value: unknown): HostCondition | undefined {
+  const host = hostVitals(value);
+  return host && { ...host, ...storeMismatch(value) };
+}
 const concern = row<Concern>({
   rule: or(oneOf("uncaptured", "platform"), "platform"),
   subject: text,

@@ -17,6 +17,7 @@ import { reachFindings } from "./reach-rules.ts";
 import { blameRoute } from "./route-rules.ts";
 import { refusalFindings, serviceFindings } from "./service-rules.ts";
 import { CRITICAL_ERRORS, levelOf } from "./services.ts";
+import { storeFindings } from "./store-rules.ts";
 import { trustFindings } from "./trust-rules.ts";
 
 const HEADLINES: Readonly<Record<Level, string>> = {
@@ -26,7 +27,7 @@ const HEADLINES: Readonly<Record<Level, string>> = {
 };
 const RULES = [
   ...[serviceFindings, instanceFindings, nodeFindings, trustFindings],
-  ...[reachFindings, refusalFindings, drillFindings, actorFindings, concernFindings],
+  ...[reachFindings, refusalFindings, drillFindings, actorFindings, storeFindings, concernFindings],
 ];
 
 /** Every finding on its own, the most urgent first. The verdict combines those that are alike. */

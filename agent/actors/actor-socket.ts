@@ -4,11 +4,12 @@
  * message costs a system call.
  *
  *     message: frames, each u32 length of the rest | u8 type | u32 id | body
- *     1 call       u32 milliseconds left | the call       4 host       {types, instance?, pid, eager, protocol?, storage?, http?, traces?}
+ *     1 call       u32 milliseconds left | the call       4 host       {types, instance?, pid, eager, protocol?, storage?, http?, traces?, mark?}
  *     2 reply      the result                             5 withdraw   nothing
  *     3 error      {code, message, executed, saved, ...}  6 release    [type, key]
  *                                                         7 passivated [type, key]
  *                                                         8 vitals     core/actors/vitals.ts
+ *                                                         9 mark       the key of a mark to read, or nil to write
  *
  * Calls and their answers: core/actors/wire.ts. Other bodies are MessagePack.
  */
@@ -44,6 +45,7 @@ export const FRAME = {
   release: 6,
   passivated: 7,
   vitals: 8,
+  mark: 9,
 } as const;
 
 /** Pending calls of one end. */

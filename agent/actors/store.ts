@@ -1,4 +1,6 @@
 /** Opens the store of a program that hosts durable types. */
+import { randomBytes, randomInt } from "node:crypto";
+import { type Marks, marksOf } from "../../core/actors/copies/marks.ts";
 import type { AnyActorDefinition } from "../../core/actors/definition.ts";
 import type { DurableSeams } from "../../core/actors/durable/runtime.ts";
 import { GrapevineError } from "../../core/errors.ts";
@@ -14,6 +16,7 @@ export interface HostOptions {
 
 export interface HostStore {
   readonly seams: DurableSeams;
+  readonly marks: Marks;
   close(): Promise<void>;
 }
 
@@ -42,5 +45,9 @@ export async function openHostStore(
     await store.close();
     throw error;
   }
-  return { seams: { store, defer: () => Promise.withResolvers() }, close: () => store.close() };
+  return {
+    seams: { store, defer: () => Promise.withResolvers() },
+    marks: marksOf(store, randomBytes(8).toString("hex"), () => randomInt(1, 2 ** 48)),
+    close: () => store.close(),
+  };
 }

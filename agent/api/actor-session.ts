@@ -7,6 +7,7 @@ import type { Logger } from "pino";
 import type { WebSocket } from "ws";
 import type { Actors } from "../../core/actors/actors.ts";
 import type { ActorCall, CallTarget } from "../../core/actors/call.ts";
+import type { Marks } from "../../core/actors/copies/marks.ts";
 import { actorTypeOf, parseActorType } from "../../core/actors/definition.ts";
 import { hostTags, type Storage, TRACING_TAGS } from "../../core/actors/host-tags.ts";
 import type { ActorBackend, Hosting } from "../../core/actors/hostings.ts";
@@ -23,6 +24,7 @@ import type { Clock } from "../../core/seams.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { ActorSocket, FRAME, type SocketListener } from "../actors/actor-socket.ts";
+import { remoteMarks } from "../actors/marks.ts";
 
 export interface ActorSessionOptions {
   readonly actors: Actors;
@@ -158,15 +160,32 @@ export class ActorSession implements ActorBackend, SocketListener {
 
   #onHost(body: unknown, respond: CallDone): void {
     if (this.#isOver) return;
+    const { actors, agentName } = this.#options;
+    const { mark, storage, instance } = isRecord(body) ? body : {};
+    const marks = remoteMarks(this.#socket, mark);
+    if (marks === undefined) {
+      this.#admit(body, undefined, respond);
+      return;
+    }
+    const { services, store } = readDurableTypes(storage);
+    const isNamed = typeof instance === "string" && isLabel(instance);
+    const id = isNamed ? instance : actors.hostings.freeId(agentName, services);
+    actors.copyChecks.admit({ id, store, marks, services }, (refusal) => {
+      if (refusal !== undefined) respond(refusal, undefined);
+      else if (!this.#isOver) this.#admit(body, marks, respond);
+    });
+  }
+
+  #admit(body: unknown, marks: Marks | undefined, respond: CallDone): void {
     try {
-      respond(undefined, encode(this.#host(body)));
+      respond(undefined, encode(this.#host(body, marks)));
     } catch (error) {
       if (!(error instanceof GrapevineError)) throw error;
       respond(error, undefined);
     }
   }
 
-  #host(body: unknown): { readonly instance: string } {
+  #host(body: unknown, marks: Marks | undefined): { readonly instance: string } {
     const { actors, agentName, log } = this.#options;
     const {
       types,
@@ -203,13 +222,14 @@ export class ActorSession implements ActorBackend, SocketListener {
     try {
       for (const service of services) {
         const rebalance = eager.includes(actorTypeOf(service)) ? "eager" : "idle";
+        const stored = readStorage(storage, actorTypeOf(service));
         const tags = {
-          ...hostTags(this.#isCurrent, readStorage(storage, actorTypeOf(service))),
+          ...hostTags(this.#isCurrent, stored),
           ...httpTags(readHttp(http, actorTypeOf(service))),
           ...(this.#readsTraces ? TRACING_TAGS : {}),
         };
         const choice = { service, id: instance, address, backend: this, rebalance, tags } as const;
-        hostings.push(actors.hostings.add(choice));
+        hostings.push(actors.hostings.add({ ...choice, marks: stored && marks }));
       }
     } catch (error) {
       for (const hosting of hostings) actors.hostings.remove(hosting);
@@ -271,6 +291,16 @@ function readStorage(storage: unknown, type: string): Storage | undefined {
     return { store, version: version as number };
   }
   throw new GrapevineError("invalid_argument", `the store or version of ${type} is malformed`);
+}
+
+/** All of them share one store. What is malformed is left to `readStorage`. */
+function readDurableTypes(storage: unknown) {
+  const rows: unknown[][] = Array.isArray(storage) ? storage.filter(Array.isArray) : [];
+  const services = rows
+    .slice(0, ACTOR_HOSTINGS_PER_AGENT_MAX)
+    .flatMap(([type]) => (typeof type === "string" ? parseActorType(type) : undefined) ?? []);
+  const store = rows[0]?.[1];
+  return { services, store: typeof store === "string" ? store : undefined };
 }
 
 /** `http` lists the types that have methods for HTTP, as [type, methods]. */

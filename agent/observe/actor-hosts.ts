@@ -11,6 +11,18 @@ import type { MetricsRegistry } from "../telemetry/metrics.ts";
 const WINDOW_MS = 30_000;
 const REPORTS_MAX = (2 * WINDOW_MS) / VITALS_INTERVAL_MS;
 
+const UNTROUBLED = {
+  commitMs: null,
+  conflicts: 0,
+  failedMessages: 0,
+  failingSince: 0,
+  stuck: 0,
+  stuckSince: 0,
+  dueMs: null,
+  storeError: "",
+  storeFailingMs: 0,
+} as const;
+
 interface Host {
   readonly service: ServiceKey;
   readonly instance: string;
@@ -30,7 +42,7 @@ export class ActorHosts {
     this.#actors = actors;
     this.#clock = clock;
     measureActorCalls(registry, actors);
-    this.#count = measureActorHosts(registry, actors, () => this.conditions());
+    this.#count = measureActorHosts(registry, actors, () => this.#running());
     actors.onVitals = (instance, all) => {
       this.#forgetOld();
       for (const vitals of all) this.#add(instance, vitals);
@@ -49,6 +61,36 @@ export class ActorHosts {
   }
 
   conditions(): HostCondition[] {
+    const refusals = this.#actors.hostings.mismatches.refusals();
+    const refused = refusals.map(({ service, instance, since }): HostCondition => {
+      return { ...UNTROUBLED, service, instance, mismatch: "refused", mismatchSince: since };
+    });
+    return [...this.#running(), ...refused];
+  }
+
+  /** Only the agent knows that a host's store differs from that of the others. */
+  #running(): HostCondition[] {
+    const { hostings } = this.#actors;
+    const hosts = new Map(
+      this.#reported().map((host) => [`${host.service}/${host.instance}`, host]),
+    );
+    for (const { service, entry } of hostings.all()) {
+      const since = hostings.mismatches.sinceOf(service);
+      if (since === undefined) continue;
+      const name = `${service}/${entry.id}`;
+      hosts.set(name, {
+        ...(hosts.get(name) ?? { ...UNTROUBLED, service, instance: entry.id }),
+        mismatch: "running",
+        mismatchSince: since,
+        // For metrics, and for the verdicts of earlier releases.
+        storeError: "store_mismatch",
+        storeFailingMs: Math.max(0, Math.round(this.#clock.wall() - since)),
+      });
+    }
+    return [...hosts.values()];
+  }
+
+  #reported(): HostCondition[] {
     this.#forgetOld();
     return [...this.#hosts.values()].map(({ reports, ...host }) => {
       const sum = (name: "conflicts" | "failedMessages") =>

@@ -2,12 +2,14 @@
 import { GrapevineError } from "../errors.ts";
 import type { ServiceKey } from "../types.ts";
 import type { InstanceView } from "../view.ts";
+import { isMarkKey, type Marks } from "./copies/marks.ts";
 import { actorTypeOf } from "./definition.ts";
 import { ACTOR_PROTOCOL } from "./wire.ts";
 
 const PROTOCOL = "actor-protocol";
 const TRACES = "traces";
 const STORE = "store";
+const STORE_MARK = "store-mark";
 const STATE_VERSION = "state-version";
 
 type Tags = InstanceView["tags"];
@@ -24,6 +26,20 @@ export function hostTags(isCurrent: boolean, storage: Storage | undefined): Tags
   const tags: Record<string, string> = isCurrent ? { [PROTOCOL]: `${ACTOR_PROTOCOL}` } : {};
   if (storage === undefined) return tags;
   return { ...tags, [STORE]: storage.store, [STATE_VERSION]: `${storage.version}` };
+}
+
+/** Of a host that other hosts can ask for their marks. */
+export function markTags(marks: Marks | undefined): Tags {
+  return marks === undefined ? {} : { [STORE_MARK]: marks.key };
+}
+
+export function storeOf(tags: Tags): string | undefined {
+  return tags[STORE];
+}
+
+export function markKeyOf(tags: Tags): string | undefined {
+  const key = tags[STORE_MARK];
+  return isMarkKey(key) ? key : undefined;
 }
 
 /** Of a host whose agent and process both read the traces of calls. */
@@ -61,4 +77,12 @@ export function findMismatch(
       : "all hosts of a type need the same store, which on several machines is PostgreSQL";
   const what = `${own.id} hosts ${actorTypeOf(service)} with ${ours}, but ${other.id} with ${theirs}`;
   return new GrapevineError("store_mismatch", `${what}; ${remedy}`);
+}
+
+/** For hosts whose stores have the same identity, but not the same contents. */
+export function copyMismatch(service: ServiceKey, own: string, other: string): GrapevineError {
+  const what = `${own} and ${other} host ${actorTypeOf(service)}, but do not see each other's writes`;
+  const why = "one store is a copy of the other, such as a snapshot or a promoted standby";
+  const remedy = "all hosts must open the same file or database";
+  return new GrapevineError("store_mismatch", `${what}: ${why}; ${remedy}`);
 }

@@ -4,6 +4,8 @@ import type { CallDone } from "../link/calls.ts";
 import type { Clock } from "../seams.ts";
 import type { NodeId, ServiceKey } from "../types.ts";
 import { type ActorCall, CallTarget, type CallTracker } from "./call.ts";
+import type { CopyChecks } from "./copies/copy-checks.ts";
+import { isMarkQuestion } from "./copies/messages.ts";
 import { Delays } from "./delays.ts";
 import type { Handover } from "./handover/handover.ts";
 import { isHandoverMessage } from "./handover/messages.ts";
@@ -16,6 +18,7 @@ const KNOWN_TARGETS_MAX = 10_000;
 export interface PeerCallsOptions {
   readonly clock: Clock;
   readonly handover: Handover;
+  readonly copyChecks: CopyChecks;
   /** Passes the call to a host on this agent, or answers who owns the actor. */
   readonly take: (call: ActorCall) => void;
   readonly report: (problem: GrapevineError) => void;
@@ -53,6 +56,10 @@ export class PeerCalls {
     const { clock, handover, take, report } = this.#options;
     if (isHandoverMessage(payload)) {
       handover.onMessage(peer, payload, respond);
+      return;
+    }
+    if (isMarkQuestion(payload)) {
+      this.#options.copyChecks.onQuestion(peer, payload, respond);
       return;
     }
     const decoded = decodeCall(payload);

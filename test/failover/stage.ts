@@ -3,8 +3,10 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { type ActorConnection, connect } from "../../index.ts";
+import type { Rule, Verdict } from "../../observe/contract.ts";
 import { type AgentProcess, eventually, Fleet } from "../integration/fleet.ts";
 import { PostgresServer } from "../system/postgres-server.ts";
+import { ServerAddress } from "../system/server-address.ts";
 import { Ledger } from "./ledger.ts";
 
 const HOST = fileURLToPath(new URL("host/main.ts", import.meta.url));
@@ -16,11 +18,24 @@ export class Stage implements AsyncDisposable {
   /** What the hosts have reported. */
   problems = "";
 
-  async postgres(primary?: PostgresServer): Promise<PostgresServer> {
-    return this.#resources.use(await PostgresServer.create(primary));
+  async postgres(...origin: Parameters<typeof PostgresServer.create>): Promise<PostgresServer> {
+    return this.#resources.use(await PostgresServer.create(...origin));
   }
 
-  async host({ socket }: AgentProcess, store: string): Promise<ChildProcess> {
+  async addressOf(server: PostgresServer): Promise<ServerAddress> {
+    return this.#resources.use(await ServerAddress.of(server));
+  }
+
+  /** Resolves once the verdict has a finding of this rule. */
+  async finding(agent: AgentProcess, rule: Rule): Promise<void> {
+    const verdict = () => this.fleet.api(agent, "GET", "/v1/mesh/verdict") as Promise<Verdict>;
+    await eventually(`the finding ${rule}`, 30_000, verdict, ({ findings }) =>
+      findings.some((each) => each.rule === rule),
+    );
+  }
+
+  /** `until` is what the host prints once it has started, or has failed to. */
+  async host({ socket }: AgentProcess, store: string, until = "hosting\n"): Promise<ChildProcess> {
     const child = spawn(process.execPath, [HOST, socket, store]);
     this.#resources.defer(() => void child.kill("SIGKILL"));
     let output = "";
@@ -31,7 +46,7 @@ export class Stage implements AsyncDisposable {
       });
     }
     const printed = async () => output;
-    await eventually("the host", 60_000, printed, (text) => text.includes("hosting\n"));
+    await eventually("the host", 60_000, printed, (text) => text.includes(until));
     return child;
   }
 

@@ -1,6 +1,7 @@
 /** Moves a store, or makes a backup of it. Both copy all rows, read them back and compare digests. */
 import { createHash } from "node:crypto";
 import { existsSync, linkSync, rmSync } from "node:fs";
+import { MARK_TYPE } from "../../core/actors/copies/marks.ts";
 import type { PageQuery, Row, TableName } from "../../core/actors/store/contract.ts";
 import { notActive } from "../../core/actors/store/contract.ts";
 import { GrapevineError } from "../../core/errors.ts";
@@ -19,7 +20,7 @@ export interface Copied {
 
 export type Progress = (table: TableName, rows: number) => void;
 
-/** Reads the matching rows in order, in pages of a few megabytes. */
+/** Reads the matching rows in order, in pages of a few megabytes. The marks of hosts are left out. */
 export async function* pagesOf(
   store: OpenStore,
   query: Omit<PageQuery, "limit">,
@@ -27,7 +28,8 @@ export async function* pagesOf(
   let { after } = query;
   for (let limit = PAGE_ROWS_MIN; ; ) {
     const rows = await store.run("page", { ...query, after, limit });
-    if (rows.length > 0) yield rows;
+    const wanted = rows.filter(({ type }) => type !== MARK_TYPE);
+    if (wanted.length > 0) yield wanted;
     if (rows.length < limit) return;
     after = rows.at(-1);
     const bytes = rows.flatMap(Object.values).reduce((sum, value) => sum + (value?.length ?? 8), 0);
