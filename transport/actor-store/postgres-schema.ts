@@ -56,6 +56,14 @@ export const LISTS = {
     everyMs: "number",
   },
   receipt: { ...EFFECT, id: "name", fingerprint: "bytes", result: "payload" },
+  note: {
+    id: "number",
+    formerTries: "number",
+    formerError: "name",
+    tries: "number",
+    error: "name",
+    dueAtMs: "number",
+  },
 } as const satisfies Record<string, Record<string, Kind>>;
 
 export type ListName = keyof typeof LISTS;

@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import {
   ABSENT,
+  type ActorId,
   BACKLOG_ROWS_MAX,
   type Commit,
   type Entry,
@@ -28,6 +29,7 @@ import {
 import { type Driver, damaged, type NewStore, type PostgresPool, tooNew } from "./contract.ts";
 import { binaryArray } from "./postgres-arrays.ts";
 import { PostgresConnection } from "./postgres-connection.ts";
+import { DUE_ACTORS, FIND_REMINDERS, NOTE_TRIES } from "./postgres-messages.ts";
 import { COMMIT_LISTS, LISTS, type ListName, SCHEMA, SQL_TYPES } from "./postgres-schema.ts";
 import { barrierSql, HEAR_WARNINGS, MAY_EMIT_MESSAGES } from "./postgres-standby.ts";
 
@@ -60,6 +62,7 @@ export async function openPostgres(
     const operations = {
       ...readOperations(functions),
       ...writeOperations(functions),
+      ...messageOperations(connection, id),
       ...operatorOperations(connection),
     };
     let isFrozen = false;
@@ -222,17 +225,34 @@ function writeOperations({ call }: Functions) {
       return commits.map((_commit, at) => !refused.has(at + 1));
     },
     takeDue: async ({ types, limit, restMs }) =>
-      (await call("take_due", [binaryArray("text", types), limit, restMs])).map(
-        ({ type, key }) => ({
-          type: String(type),
-          key: String(fromSql("name", key)),
-        }),
-      ),
+      (await call("take_due", [binaryArray("text", types), limit, restMs])).map(actorOf),
     sweep: (limit) => count("sweep", limit),
     erase: ({ type, key, token }) =>
       call("erase", [type, Buffer.from(key), token]).then(() => null),
     retry: (message) => count("retry", message),
   } satisfies Partial<Operations>;
+}
+
+function messageOperations({ query }: PostgresConnection, id: string) {
+  return {
+    async reminders(wanted) {
+      const names = wanted.map((each) => ({ ...each, id: each.name }));
+      const rows = await query(FIND_REMINDERS, [id, ...arraysOf("wanted", names)]);
+      rows.sort((one, other) => Number(one["ord"]) - Number(other["ord"]));
+      return rows.map((row) => inboxOf([row]));
+    },
+    async noteTries(notes) {
+      const rows = await query(NOTE_TRIES, [id, ...arraysOf("note", notes)]);
+      const noted = new Set(rows.map(({ ord }) => Number(ord)));
+      return notes.map((_note, at) => noted.has(at + 1));
+    },
+    dueActors: async ({ types, limit }) =>
+      (await query(DUE_ACTORS, [id, binaryArray("text", types), limit])).map(actorOf),
+  } satisfies Partial<Operations>;
+}
+
+function actorOf({ type, key }: SqlRow): ActorId {
+  return { type: String(type), key: String(fromSql("name", key)) };
 }
 
 function sortedEntries(rows: readonly SqlRow[], isReverse: boolean): Entry[] {

@@ -46,6 +46,7 @@ const OF_ACTOR = "type = ? AND key = ?";
 /** These take the lock before they read, so that they never have to start again. */
 const WRITING: ReadonlySet<Operation> = new Set([
   "commit",
+  "noteTries",
   "erase",
   "retry",
   "setStatus",
@@ -161,6 +162,26 @@ export class SqliteTables implements StoreOperations {
     });
   }
 
+  reminders(wanted: Input<"reminders">) {
+    const nowMs = Date.now();
+    const sql = `SELECT * FROM messages WHERE ${OF_ACTOR} AND name = ?`;
+    return wanted.map((each) => {
+      const rows = this.#all(sql, ...idOf(each), Buffer.from(each.name));
+      return { nowMs, messages: rows.map((row) => this.#readRow("messages", row) as MessageRow) };
+    });
+  }
+
+  noteTries(notes: Input<"noteTries">) {
+    const sql = `UPDATE messages SET tries = ?1, error = ?2, due_at_ms = ?3, wake_at_ms = max(wake_at_ms, ?3)
+      WHERE id = ?4 AND type = ?5 AND key = ?6
+      AND ((tries = ?7 AND error IS ?8) OR (tries = ?1 AND error = ?2))`;
+    return notes.map((note) => {
+      const next = [note.tries, Buffer.from(note.error), note.dueAtMs];
+      const former = [note.formerTries, toSql("name", note.formerError)];
+      return this.#run(sql, ...next, note.id, ...idOf(note), ...former) > 0;
+    });
+  }
+
   commit(commits: readonly Commit[]) {
     const nowMs = Date.now();
     return commits.map((commit) => {
@@ -215,6 +236,17 @@ export class SqliteTables implements StoreOperations {
       })),
     );
     return [...new Map(actors.map((actor) => [nameOf(actor), actor])).values()];
+  }
+
+  dueActors({ types, limit }: Input<"dueActors">) {
+    const sql =
+      "SELECT DISTINCT +key AS key FROM messages WHERE type = ? AND wake_at_ms <= ? LIMIT ?";
+    return types.flatMap((type) =>
+      this.#all(sql, type, Date.now(), limit).map(({ key }) => ({
+        type,
+        key: fromSql("name", key) as string,
+      })),
+    );
   }
 
   oldestDue(types: readonly string[]) {

@@ -14,7 +14,15 @@ import {
 } from "./contract.ts";
 
 /** The operations that take and return lists. */
-export type Batched = "load" | "tokens" | "receipts" | "entries" | "inboxes" | "commit";
+export type Batched =
+  | "load"
+  | "tokens"
+  | "receipts"
+  | "entries"
+  | "inboxes"
+  | "reminders"
+  | "noteTries"
+  | "commit";
 
 const LANES = 2;
 const BATCH_BYTES_MAX = 4 * 1024 * 1024;
@@ -25,6 +33,8 @@ const BATCH_SIZES: Readonly<Record<Batched, number>> = {
   receipts: 512,
   entries: 32,
   inboxes: 64,
+  reminders: 64,
+  noteTries: 512,
   commit: 512,
 };
 /** Errors that a single row can cause. */
@@ -46,6 +56,8 @@ export class Batches {
       receipts: queue("receipts"),
       entries: queue("entries"),
       inboxes: queue("inboxes"),
+      reminders: queue("reminders"),
+      noteTries: queue("noteTries"),
       commit: queue("commit"),
     };
   }

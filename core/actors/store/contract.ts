@@ -82,6 +82,16 @@ export interface Postponement {
   readonly error: string;
 }
 
+/** Changes the tries of a message outside a commit, unless they differ from the former ones. */
+export interface TryNote extends ActorId {
+  readonly id: number;
+  readonly formerTries: number;
+  readonly formerError: string | null;
+  readonly tries: number;
+  readonly error: string;
+  readonly dueAtMs: number | null;
+}
+
 /** The effects of one or more turns, applied in the order of these fields. */
 export interface Commit extends ActorId {
   readonly previous: Token;
@@ -197,6 +207,10 @@ export interface StoreOperations {
   receipts(wanted: readonly (ActorId & { readonly id: string })[]): (Receipt | null)[];
   entries(ranges: readonly EntryRange[]): Entry[][];
   inboxes(actors: readonly ActorId[]): Inbox[];
+  /** Each holds the reminder with this name, due or not, or nothing. */
+  reminders(wanted: readonly (ActorId & { readonly name: string })[]): Inbox[];
+  /** False for each message that is gone, or has neither the former tries and error nor the new ones. */
+  noteTries(notes: readonly TryNote[]): boolean[];
   /** False for each commit whose `previous` is not the actor's token. No actor occurs twice. */
   commit(commits: readonly Commit[]): boolean[];
   /** The receivers of up to `limit` due messages of each type, which then rest for `restMs`. */
@@ -205,6 +219,8 @@ export interface StoreOperations {
     readonly limit: number;
     readonly restMs: number;
   }): ActorId[];
+  /** Up to `limit` receivers of each type whose due messages `takeDue` has not reached. */
+  dueActors(query: { readonly types: readonly string[]; readonly limit: number }): ActorId[];
   /** Removes up to `limit` expired rows from each table, and returns their number. */
   sweep(limit: number): number;
   /** Removes all that belongs to the actor, and leaves `token` to refuse commits under way. */

@@ -165,6 +165,29 @@ class MemoryTables implements StoreOperations {
     });
   }
 
+  reminders(wanted: Input<"reminders">) {
+    const nowMs = this.#begin();
+    return wanted.map((each) => {
+      const messages = this.#messages.of(each).filter(({ name }) => name === each.name);
+      return { nowMs, messages };
+    });
+  }
+
+  noteTries(notes: Input<"noteTries">) {
+    this.#begin();
+    return notes.map((note) => {
+      const { tries, error, dueAtMs } = note;
+      const row = this.#messages.get(note, `${note.id}`);
+      if (row === undefined) return false;
+      if (row.tries === tries && row.error === error) return true;
+      if (row.tries !== note.formerTries || row.error !== note.formerError) return false;
+      const next = { ...row, tries, error, dueAtMs };
+      this.#messages.put(next);
+      if (dueAtMs !== null) this.#wakeTimes.set(next, Math.max(this.#wakeOf(row), dueAtMs));
+      return true;
+    });
+  }
+
   commit(commits: readonly Commit[]) {
     const nowMs = this.#begin();
     return commits.map((commit) => {
@@ -194,16 +217,15 @@ class MemoryTables implements StoreOperations {
 
   takeDue({ types, limit, restMs }: Input<"takeDue">) {
     const nowMs = this.#begin();
-    const wakeOf = (row: MessageRow) => this.#wakeTimes.get(row) ?? row.dueAtMs ?? Infinity;
-    const due = this.#messages
-      .all()
-      .filter((row) => wakeOf(row) <= nowMs)
-      .sort((one, other) => wakeOf(one) - wakeOf(other));
+    const due = this.#woken(nowMs);
     const taken = types.flatMap((type) => due.filter((row) => row.type === type).slice(0, limit));
     for (const row of taken) this.#wakeTimes.set(row, nowMs + restMs);
-    return [
-      ...new Map(taken.map(({ type, key }) => [nameOf({ type, key }), { type, key }])).values(),
-    ];
+    return receiversOf(taken);
+  }
+
+  dueActors({ types, limit }: Input<"dueActors">) {
+    const due = receiversOf(this.#woken(this.#begin()));
+    return types.flatMap((type) => due.filter((actor) => actor.type === type).slice(0, limit));
   }
 
   oldestDue(types: readonly string[]) {
@@ -292,6 +314,17 @@ class MemoryTables implements StoreOperations {
     return Math.floor(this.#clock.wall());
   }
 
+  #wakeOf(row: MessageRow): number {
+    return this.#wakeTimes.get(row) ?? row.dueAtMs ?? Infinity;
+  }
+
+  #woken(nowMs: number): MessageRow[] {
+    return this.#messages
+      .all()
+      .filter((row) => this.#wakeOf(row) <= nowMs)
+      .sort((one, other) => this.#wakeOf(one) - this.#wakeOf(other));
+  }
+
   #table(name: TableName): Table<Row> {
     const tables = {
       actors: this.#actors,
@@ -337,6 +370,10 @@ class MemoryTables implements StoreOperations {
       this.#wakeTimes.set(row, wakeAtMs);
     }
   }
+}
+
+function receiversOf(rows: readonly MessageRow[]): ActorId[] {
+  return [...new Map(rows.map(({ type, key }) => [nameOf({ type, key }), { type, key }])).values()];
 }
 
 function entryId({ collection, id }: Pick<EntryRow, "collection" | "id">): string {

@@ -111,6 +111,7 @@ export function testStoreContract(create: () => Promise<ActorStore>): void {
   testEntries(open);
   testMessages(open);
   testReminders(open);
+  testTries(open);
   testErasure(open);
   testMoving(open);
 }
@@ -358,6 +359,58 @@ function testErasure(open: Open): void {
       [BOB],
       [{ id: "new" }],
     ]);
+  });
+}
+
+function testTries(open: Open): void {
+  it("notes a try once, keeps the message's place, and parks it", async () => {
+    const store = await open();
+    await store.commit(
+      commitOf("bob", ABSENT, 1, { sent: [messageTo("ada", "a"), messageTo("ada", "b")] }),
+    );
+    const [{ id = 0 } = {}] = await store.inbox("ada");
+    const first = {
+      ...ADA,
+      id,
+      formerTries: 0,
+      formerError: null,
+      tries: 1,
+      error: "one",
+      dueAtMs: 0,
+    };
+    const note = (more: object) => store.run("noteTries", [{ ...first, ...more }]);
+    expect([
+      await note({}),
+      await note({}),
+      await note({ error: "late" }),
+      await note({ id: 99 }),
+    ]).toEqual([[true], [true], [false], [false]]);
+    expect(await store.inbox("ada")).toMatchObject([
+      { method: "a", tries: 1, error: "one" },
+      { method: "b" },
+    ]);
+    await note({ formerTries: 1, formerError: "one", tries: 2, dueAtMs: null });
+    expect([await store.methods("ada"), await store.run("retry", null)]).toEqual([["b"], 1]);
+  });
+
+  it("finds reminders by name, and the receivers behind a backlog", async () => {
+    const store = await open();
+    const remind = (key: string, name: string, atMs: number) =>
+      messageTo(key, name, { name, atMs });
+    const sent = [remind("ada", "a", 1), remind("ada", "b", 2), remind("ada", "c", 3)];
+    await store.commit(commitOf("ada", ABSENT, 1, { sent }));
+    await store.commit(commitOf("bob", ABSENT, 1, { sent: [remind("bob", "a", 4)] }));
+    const wanted = [
+      { ...BOB, name: "b" },
+      { ...BOB, name: "a" },
+    ];
+    expect(await store.run("reminders", wanted)).toMatchObject([
+      { messages: [] },
+      { messages: [{ key: "bob", dueAtMs: 4 }] },
+    ]);
+    const types = [ADA.type];
+    expect(await store.run("takeDue", { types, limit: 1, restMs: HOUR_MS })).toEqual([ADA]);
+    expect(new Set(await store.run("dueActors", { types, limit: 2 }))).toEqual(new Set([ADA, BOB]));
   });
 }
 
