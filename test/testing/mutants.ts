@@ -4,9 +4,9 @@ import { readPatch } from "../sim/mutants/patch.ts";
 
 const FOLDER = new URL("./mutants/", import.meta.url);
 
-export function readMutants() {
-  return readdirSync(FOLDER).map((name) => {
-    const text = readFileSync(new URL(name, FOLDER), "utf8");
+export function readMutants(folder = FOLDER) {
+  return readdirSync(folder).map((name) => {
+    const text = readFileSync(new URL(name, folder), "utf8");
     const field = (title: string) => {
       const found = new RegExp(`^${title}: (.+)$`, "m").exec(text)?.[1];
       if (found === undefined) throw new Error(`${name} has no line "${title}: …"`);
