@@ -1,5 +1,5 @@
 /** Serves one HTTP request as a call of an actor. A stream that it returns is sent as lines of JSON. */
-import { type CallTarget, PULL_MARK } from "../core/actors/call.ts";
+import type { CallTarget } from "../core/actors/call.ts";
 import type { CallTrace } from "../core/actors/call-trace.ts";
 import {
   type HttpCall,
@@ -12,7 +12,7 @@ import {
 import { type ActorCaller, callIdempotently } from "../core/actors/idempotent-call.ts";
 import { PromiseCall } from "../core/actors/promise-call.ts";
 import type { RemoteError } from "../core/actors/remote-error.ts";
-import { PULL_TIMEOUT_MS } from "../core/actors/streams.ts";
+import { StreamCursor } from "../core/actors/stream-cursor.ts";
 import { decodeValue, UNDECODABLE } from "../core/actors/values.ts";
 import { GrapevineError } from "../core/errors.ts";
 import type { RawHeaders } from "../core/http/message.ts";
@@ -35,16 +35,6 @@ const MESH_ERRORS: ReadonlySet<string> = new Set([
   "not_hosted",
 ]);
 
-class OpenedStream {
-  readonly id: number;
-
-  constructor(id: number) {
-    this.id = id;
-  }
-}
-
-const OPENER = { openStream: (_method: string, id: number) => new OpenedStream(id) };
-
 export class ActorExchange implements Exchange {
   readonly #call: ExchangeCall | Refusal;
   readonly #observer: ExchangeObserver;
@@ -52,7 +42,7 @@ export class ActorExchange implements Exchange {
   #bytes = 0;
   #isOver = false;
   #giveUp: ((why: string) => void) | undefined;
-  #stream: OpenedStream | undefined;
+  #stream: StreamCursor | undefined;
   #isPulling = false;
   #isPaused = false;
 
@@ -116,12 +106,12 @@ export class ActorExchange implements Exchange {
     const call = new PromiseCall(target, method, args, false, dueAt, resolve, reject);
     call.startedAt = now;
     call.trace = trace;
-    call.opener = OPENER;
+    call.opener = { openStream: (_method, id) => new StreamCursor(caller, target, method, id) };
     caller.start(call);
   }
 
   #onResult(value: unknown): void {
-    if (!(value instanceof OpenedStream)) {
+    if (!(value instanceof StreamCursor)) {
       if (value === undefined) this.#answer(204, NO_FIELDS, undefined);
       else this.#answer(200, NO_FIELDS, toJsonLine(value));
       return;
@@ -169,7 +159,7 @@ export class ActorExchange implements Exchange {
     const stream = this.#stream;
     if (stream === undefined || this.#isPulling || this.#isPaused) return;
     this.#isPulling = true;
-    this.#pull([stream.id, false], (items) => {
+    stream.pull((items) => {
       this.#isPulling = false;
       if (!this.#isOver) this.#onItems(items);
     });
@@ -198,15 +188,6 @@ export class ActorExchange implements Exchange {
   #closeStream(): void {
     const stream = this.#stream;
     this.#stream = undefined;
-    if (stream !== undefined) this.#pull([stream.id, true], () => {});
-  }
-
-  #pull(args: readonly unknown[], done: (itemsOrError: unknown) => void): void {
-    const { caller, target, method } = this.#call as ExchangeCall;
-    const now = caller.now();
-    const call = new PromiseCall(target, method, args, false, now + PULL_TIMEOUT_MS, done, done);
-    call.startedAt = now;
-    call.idempotencyKey = PULL_MARK;
-    caller.start(call);
+    stream?.close();
   }
 }

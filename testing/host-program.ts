@@ -56,7 +56,7 @@ export class HostProgram implements Program, Environment, StoreClient, ActorCall
     this.actorSeams = {
       soon: turnSoon,
       createScope: (activation) => environments.run(this, createScope, activation),
-      reference: (definition, key) => referenceTo(this, definition, key),
+      reference: (definition, key) => referenceTo(this, definition, key, "context"),
     };
   }
 
@@ -144,6 +144,7 @@ export class HostProgram implements Program, Environment, StoreClient, ActorCall
 
   #route(call: PromiseCall, copy: PromiseCall): PromiseCall {
     copy.idempotencyKey = call.idempotencyKey;
+    copy.isForLatest = call.isForLatest;
     copy.opener = call.opener;
     copy.startedAt = this.now();
     // From now on, canceling the original cannot promise that nothing has run.

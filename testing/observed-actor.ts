@@ -4,6 +4,7 @@ import { currentActor } from "../agent/actors/scope.ts";
 import type { ActorContext, AnyActorDefinition } from "../core/actors/definition.ts";
 import { encodeResult } from "../core/actors/durable/answers.ts";
 import type { Collection, DurableContext } from "../core/actors/durable/api.ts";
+import { PEEK_STATE } from "../core/actors/durable/context.ts";
 import { STATE_BYTES_MAX } from "../core/actors/durable/limits.ts";
 import { findMethod, type Method } from "../core/actors/methods.ts";
 import { StreamSource } from "../core/actors/streams.ts";
@@ -134,7 +135,7 @@ class ObservedActor {
   #state(): Buffer | undefined {
     if (this.#durable === undefined) return undefined;
     try {
-      const bytes = encodeValue(this.#durable.state, true);
+      const bytes = encodeValue(Reflect.get(this.#durable, PEEK_STATE)(), true);
       return bytes.length <= STATE_BYTES_MAX ? Buffer.from(bytes) : undefined;
     } catch {
       return undefined;

@@ -8,9 +8,10 @@ import {
   withOptions,
 } from "../core/actors/definition.ts";
 import type { AnyDurableDefinition } from "../core/actors/durable/api.ts";
-import { Transaction } from "../core/actors/durable/transaction.ts";
+import { stateOf } from "../core/actors/durable/loaded-state.ts";
 import type { Method } from "../core/actors/methods.ts";
 import type { ActorId, StoredActor } from "../core/actors/store/contract.ts";
+import { decodeCopy, encodeValue } from "../core/actors/values.ts";
 import { GrapevineError } from "../core/errors.ts";
 import { describeDuration } from "../sim/faults/phrases.ts";
 import type { TestMesh } from "./api.ts";
@@ -51,7 +52,9 @@ export function createMesh(run: MeshWorld): TestMesh {
     async stateOf(definition, key) {
       const id = idOf(run, "stateOf", definition, key);
       const stored = run.store.tables.load([id])[0] as StoredActor;
-      return new Transaction(id, definition.durability, stored).state as never;
+      const { durability } = definition;
+      const state = stateOf(id, durability, stored, durability.state());
+      return decodeCopy(encodeValue(state, true)) as never;
     },
     erase: async (definition, key) => run.store.erase(idOf(run, "erase", definition, key)),
     sleep: async (durationMs) => await run.sleep(checkDuration("sleep", durationMs)),

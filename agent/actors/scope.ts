@@ -1,13 +1,13 @@
 /**
  * Tracks which call the running code serves, across awaits, so that nested calls inherit its
  * deadline. An actor takes one turn at a time, so one scope serves all its turns, which is much
- * cheaper than a scope per turn. Code that is not awaited counts towards whichever turn runs at the
- * time.
+ * cheaper than a scope per turn. Only durable actors pay for that, to know the code of failed turns.
  */
 
 import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
-import type { Serving, TurnScope } from "../../core/actors/activation.ts";
+import type { RunMethod, Serving, TurnScope } from "../../core/actors/activation.ts";
 import type { CallTrace } from "../../core/actors/call-trace.ts";
+import type { Method } from "../../core/actors/methods.ts";
 
 const scopes = new AsyncLocalStorage<Serving>();
 
@@ -18,8 +18,24 @@ let isContaining = false;
 export function createScope(activation: Serving): TurnScope {
   if (!isContaining) process.on("unhandledRejection", containRejection);
   isContaining = true;
-  const resource = scopes.run(activation, () => new AsyncResource("GrapevineActor"));
-  return (run, method, self, args) => resource.runInAsyncScope(run, undefined, method, self, args);
+  return scopes.run(activation, () => new ActorScope("GrapevineActor"));
+}
+
+class ActorScope extends AsyncResource implements TurnScope {
+  enter(
+    turn: Serving | undefined,
+    run: RunMethod,
+    method: Method,
+    self: unknown,
+    args: readonly unknown[],
+  ): void {
+    if (turn === undefined) this.runInAsyncScope(run, undefined, method, self, args);
+    else this.runInAsyncScope(() => scopes.run(turn, run, method, self, args));
+  }
+
+  current(): Serving | undefined {
+    return scopes.getStore();
+  }
 }
 
 export function currentActor(): Serving | undefined {

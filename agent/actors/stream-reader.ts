@@ -1,8 +1,7 @@
 /** The caller's end of a stream that an actor has returned (core/actors/streams.ts). */
-import { type CallTarget, PULL_MARK } from "../../core/actors/call.ts";
+import type { CallTarget } from "../../core/actors/call.ts";
 import type { ActorCaller } from "../../core/actors/idempotent-call.ts";
-import { PromiseCall } from "../../core/actors/promise-call.ts";
-import { PULL_TIMEOUT_MS } from "../../core/actors/streams.ts";
+import { StreamCursor } from "../../core/actors/stream-cursor.ts";
 import { decodeValue, UNDECODABLE } from "../../core/actors/values.ts";
 import { GrapevineError } from "../../core/errors.ts";
 
@@ -20,10 +19,11 @@ export async function* readStream(
   method: string,
   id: number,
 ): AsyncGenerator<unknown, void> {
+  const cursor = new StreamCursor(origin.caller, origin.target, method, id);
   let isDone = false;
   try {
     while (!isDone) {
-      const items = await pull(origin, method, [id, false]);
+      const items = await pull(cursor, origin.signal);
       isDone = !Array.isArray(items);
       for (const item of isDone ? [] : (items as unknown[])) {
         if (origin.signal?.aborted) throw new GrapevineError("canceled", ABORTED);
@@ -33,28 +33,16 @@ export async function* readStream(
       }
     }
   } finally {
-    // If this is lost, the host closes the stream when its lease ends.
-    if (!isDone) pull({ ...origin, signal: undefined }, method, [id, true]).catch(() => undefined);
+    if (!isDone) cursor.close();
   }
 }
 
-async function pull(
-  { caller, target, signal }: StreamOrigin,
-  method: string,
-  args: readonly unknown[],
-): Promise<unknown> {
-  const { promise, resolve, reject } = Promise.withResolvers<unknown>();
-  const now = caller.now();
-  const call = new PromiseCall(target, method, args, false, now + PULL_TIMEOUT_MS, resolve, reject);
-  call.startedAt = now;
-  call.idempotencyKey = PULL_MARK;
-  const abort = () => call.giveUp(ABORTED);
+async function pull(cursor: StreamCursor, signal: AbortSignal | undefined): Promise<unknown> {
+  if (signal?.aborted) throw new GrapevineError("canceled", ABORTED, { executed: "no" });
+  const abort = () => cursor.giveUp(ABORTED);
   signal?.addEventListener("abort", abort);
-  if (signal?.aborted) abort();
-  else caller.start(call);
-  try {
-    return await promise;
-  } finally {
-    signal?.removeEventListener("abort", abort);
-  }
+  const items = await new Promise((resolve) => cursor.pull(resolve));
+  signal?.removeEventListener("abort", abort);
+  if (items instanceof Error) throw items;
+  return items;
 }

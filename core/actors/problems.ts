@@ -1,6 +1,6 @@
 /** Describes failures that no caller waits for. */
 import { GrapevineError } from "../errors.ts";
-import type { ActorCall, CallTarget } from "./call.ts";
+import type { CallTarget } from "./call.ts";
 import { actorTypeOf } from "./definition.ts";
 import type { RemoteError } from "./remote-error.ts";
 import { whyNotPortable } from "./values.ts";
@@ -23,18 +23,27 @@ export function lostCall(
   return new GrapevineError(cause.short, `${what} ${fate}: ${cause.message}`, options);
 }
 
-/** Finds values that only work while caller and actor share a process. */
-export class PortabilityWarnings {
+/** For a value that only works while caller and actor share a process; undefined for any other. */
+export function notPortable(
+  method: string,
+  what: string,
+  value: unknown,
+): GrapevineError | undefined {
+  const why = whyNotPortable(value);
+  if (why === undefined) return undefined;
+  const text = `the ${what} of ${method} would not reach another process unchanged: ${why}`;
+  return new GrapevineError("bad_request", `${text}; use plain data`);
+}
+
+/** The topics of which a process has been warned. */
+export class Warnings {
   readonly #warned = new Set<string>();
 
-  /** Returns at most one problem for each method. */
-  check({ target, method }: ActorCall, what: string, value: unknown): GrapevineError | undefined {
-    const name = `${method} of ${actorTypeOf(target.service)}`;
-    if (this.#warned.has(name) || this.#warned.size >= WARNINGS_MAX) return undefined;
-    const why = whyNotPortable(value);
-    if (why === undefined) return undefined;
-    this.#warned.add(name);
-    const text = `the ${what} of ${name} would not reach another process unchanged: ${why}`;
-    return new GrapevineError("bad_request", `${text}; use plain data`);
+  isNew(topic: string): boolean {
+    return !this.#warned.has(topic) && this.#warned.size < WARNINGS_MAX;
+  }
+
+  add(topic: string): void {
+    this.#warned.add(topic);
   }
 }

@@ -44,9 +44,12 @@ export class StreamSource implements AsyncIterable<never> {
   readonly from:
     | AsyncIterable<unknown>
     | { readonly topic: string; readonly initial: Uint8Array[] };
+  /** Tells a generator that its stream has ended. */
+  readonly abort: () => void;
 
-  constructor(from: StreamSource["from"]) {
+  constructor(from: StreamSource["from"], abort: () => void = ignore) {
     this.from = from;
+    this.abort = abort;
   }
 
   [Symbol.asyncIterator](): never {
@@ -70,18 +73,27 @@ export function streamGone(actor: string): GrapevineError {
   );
 }
 
+export interface StreamsOptions {
+  /** Names the actor in errors. */
+  readonly actor: string;
+  readonly host: StreamHost;
+  /** Instances of classes are refused. */
+  readonly isStrict: boolean;
+  /** Runs code of the actor that belongs to none of its turns. */
+  readonly run: (callback: () => void) => void;
+}
+
 export class Streams {
+  readonly #options: StreamsOptions;
   readonly #actor: string;
   readonly #host: StreamHost;
-  readonly #isStrict: boolean;
   readonly #streams = new Map<number, Stream>();
   readonly #topics = new Map<string, Set<Stream>>();
 
-  /** `actor` names it in errors. `isStrict`: instances of classes are refused. */
-  constructor(actor: string, host: StreamHost, isStrict: boolean) {
-    this.#actor = actor;
-    this.#host = host;
-    this.#isStrict = isStrict;
+  constructor(options: StreamsOptions) {
+    this.#options = options;
+    this.#actor = options.actor;
+    this.#host = options.host;
   }
 
   get size(): number {
@@ -101,12 +113,13 @@ export class Streams {
   }
 
   /** Returns the answer to the call, and a function from which on a subscriber gets its topic. */
-  open(call: ActorCall, { from }: StreamSource): { answer: Uint8Array; subscribe: () => void } {
+  open(call: ActorCall, source: StreamSource): { answer: Uint8Array; subscribe: () => void } {
+    const { from } = source;
     const host = this.#host;
     // Random, so that the next activation does not know it.
     const id = Math.floor(host.random() * 2 ** 21) * 2 ** 32 + Math.floor(host.random() * 2 ** 32);
     const topic = Symbol.asyncIterator in from ? undefined : from.topic;
-    const stream: Stream = new Stream(call, from, host, this.#isStrict, () => {
+    const stream: Stream = new Stream(call, source, this.#options, () => {
       host.openStreams -= 1;
       this.#streams.delete(id);
       const subscribers = topic === undefined ? undefined : this.#topics.get(topic);
@@ -149,6 +162,8 @@ class Stream {
   readonly #workload: string;
   readonly #host: StreamHost;
   readonly #isStrict: boolean;
+  readonly #run: StreamsOptions["run"];
+  readonly #abort: () => void;
   readonly #onClosed: () => void;
   /** Undefined for a subscriber. It is advanced only while a pull waits. */
   readonly #iterable: AsyncIterable<unknown> | undefined;
@@ -165,15 +180,16 @@ class Stream {
 
   constructor(
     call: ActorCall,
-    from: StreamSource["from"],
-    host: StreamHost,
-    isStrict: boolean,
+    { from, abort }: StreamSource,
+    { host, isStrict, run }: StreamsOptions,
     onClosed: () => void,
   ) {
     this.#method = call.method;
     this.#workload = call.workload;
     this.#host = host;
     this.#isStrict = isStrict;
+    this.#run = run;
+    this.#abort = abort;
     this.#onClosed = onClosed;
     this.#iterable = Symbol.asyncIterator in from ? from : undefined;
     this.#items = Symbol.asyncIterator in from ? [] : [...from.initial];
@@ -193,7 +209,8 @@ class Stream {
       return;
     }
     this.#after(PULL_WAIT_MS, () => this.#answer());
-    if (this.#iterable !== undefined && !this.#isAdvancing) this.#advance(this.#iterable);
+    const iterable = this.#iterable;
+    if (iterable !== undefined && !this.#isAdvancing) this.#run(() => this.#advance(iterable));
   }
 
   offer(item: Uint8Array): void {
@@ -220,6 +237,11 @@ class Stream {
     this.#answer();
     this.#timer?.cancel();
     this.#onClosed();
+    if (this.#iterable !== undefined) this.#run(() => this.#endIteration());
+  }
+
+  #endIteration(): void {
+    this.#abort();
     try {
       // Nobody is left to hear of an error.
       this.#iterator?.return?.().then(undefined, ignore);

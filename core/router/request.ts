@@ -79,11 +79,7 @@ const SERVER_ERROR = 500;
 const TUNNEL_HEAD: ResponseHead = { status: 200, reason: "", headers: NO_FIELDS, body: "chunked" };
 
 /** Of answers that a route gives instead of an instance. */
-const CODES: Readonly<Record<number, RequestErrorCode>> = {
-  400: "bad_request",
-  404: "no_route",
-  421: "misdirected",
-};
+const CODES: Readonly<Record<number, RequestErrorCode>> = { 404: "no_route", 421: "misdirected" };
 
 const NOBODY: Caller = { onInform() {}, onReply() {}, onBody() {}, onFail() {}, onRoom() {} };
 const opening = blankOpening();
@@ -831,8 +827,6 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   #fail(error: GrapevineError): void {
     if (this.#isDone) return;
-    if (!this.#isHeadForwarded)
-      this.#record.responseBytes = this.#caller.failureBytes?.(error) ?? 0;
     this.#finish("failed", error);
     this.#tellChain(this.#now());
     this.#caller.onFail(error);

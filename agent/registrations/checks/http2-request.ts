@@ -3,7 +3,6 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import { connect } from "node:http2";
 import { dial, type UpstreamTarget } from "../../../transport/http/dial.ts";
-import type { CheckRequest } from "../registration.ts";
 import { authorityOf } from "./check-target.ts";
 
 /** Health responses are a few bytes. */
@@ -23,12 +22,11 @@ interface Http2Answer {
  */
 export function requestHttp2(
   target: UpstreamTarget,
-  added: CheckRequest,
   headers: OutgoingHttpHeaders,
   body: Uint8Array | undefined,
   signal: AbortSignal,
 ): Promise<Http2Answer> {
-  const authority = authorityOf(target, added);
+  const authority = authorityOf(target);
   const scheme = target.tls === undefined ? "http" : "https";
   return new Promise((resolve, reject) => {
     const socket = dial(target);
@@ -48,7 +46,7 @@ export function requestHttp2(
     session.on("close", () => fail(new Error("connection closed before the response")));
     if (signal.aborted) return onAbort();
     const stream = session.request(
-      { ":authority": authority, ...headers, ...added.headers },
+      { ":authority": authority, ...headers },
       { endStream: body === undefined },
     );
     let answer: Http2Answer = { status: 0, headers: {}, trailers: {}, body: Buffer.alloc(0) };

@@ -5,24 +5,46 @@
  */
 import { GrapevineError } from "../../errors.ts";
 import type { Millis, ServiceKey } from "../../types.ts";
-import { Activation, type ActivationOwner, type Failure, type Turn } from "../activation.ts";
+import {
+  Activation,
+  type ActivationOwner,
+  type Failure,
+  type Serving,
+  type Turn,
+} from "../activation.ts";
 import { type ActorCall, WAKE_METHOD } from "../call.ts";
 import { type ActorContext, actorTypeOf } from "../definition.ts";
 import { type RemoteError, remoteError } from "../remote-error.ts";
 import type { Batched } from "../store/batches.ts";
-import type { ActorId, Commit, Done, Entry, EntryRange, Input, Output } from "../store/contract.ts";
+import type {
+  ActorId,
+  Commit,
+  Done,
+  Entry,
+  EntryRange,
+  Input,
+  Output,
+  StoredActor,
+} from "../store/contract.ts";
 import { nameOf } from "../store/contract.ts";
 import { StreamSource } from "../streams.ts";
+import { decodeCopy } from "../values.ts";
 import { encodeResult, fingerprintOf, type Outcome, replay, settle } from "./answers.ts";
 import type { AnyDurableDefinition, Durability } from "./api.ts";
+import { Attempts } from "./attempt.ts";
 import { type DurableContextOwner, extendContext } from "./context.ts";
-import { consumptionOf, failureOf, InboxReader, type MessageTurn } from "./inbox.ts";
+import { Deliveries, type Receiver } from "./deliveries.ts";
+import type { InboxReader, MessageTurn } from "./inbox.ts";
 import type { DurableRuntime } from "./runtime.ts";
 import { conflict, type Persistence, persist, save } from "./save.ts";
-import { decodeCopy, Transaction } from "./transaction.ts";
+import { StreamGuard } from "./stream-guard.ts";
+import { Transaction } from "./transaction.ts";
+import { failureOf } from "./tries.ts";
 
 /** Turns that share one commit, if the type has `batch`. */
 const BATCH_TURNS_MAX = 256;
+/** How long a turn that has ended waits for others to begin that would share its commit. */
+const BATCH_MS_MAX = 50;
 /** A deadline that passes after this long without an answer from the store is blamed on the store. */
 const STORE_SLOW_MS = 1_000;
 
@@ -32,11 +54,17 @@ export class DurableActivation extends Activation implements DurableContextOwner
   readonly #actor: ActorId;
   /** Undefined until the state is loaded. */
   #transaction: Transaction | undefined;
-  #inbox: InboxReader | undefined;
+  #deliveries: Deliveries | undefined;
   /** Calls that have run, and wait for the commit. */
   #held: { readonly call: ActorCall; readonly outcome: Outcome }[] = [];
+  readonly #attempts: Attempts;
+  #streamGuard: StreamGuard | undefined;
   #turnsInBatch = 0;
+  #batchEndsAt = 0;
+  /** The next turn begins right after the last one, so no other code has run between them. */
+  #isChaining = false;
   #needsConfirmation = false;
+  #isCommitting = false;
   /** A wake-up has come here because no host has a later version. */
   #isLatest = false;
   /** Of the running turn. */
@@ -57,6 +85,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
     this.#runtime = runtime;
     this.#durability = definition.durability;
     this.#actor = { type: actorTypeOf(service), key };
+    this.#attempts = new Attempts(this, owner);
   }
 
   override get isIdle(): boolean {
@@ -69,7 +98,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
       return;
     }
     const isWake = call.method === WAKE_METHOD;
-    const refusal = isWake ? this.#checkSender(call) : call.copyArguments();
+    const refusal = isWake ? this.#checkSender(call) : (this.#checkKey() ?? call.copyArguments());
     if (refusal === undefined && !isWake) {
       this.enqueue(call);
       return;
@@ -93,8 +122,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
   }
 
   override abandon(why: GrapevineError): void {
-    if (this.#transaction !== undefined) this.#transaction.isOpen = false;
-    this.#transaction = undefined;
+    this.#dropTransaction();
     super.abandon(why);
     this.#answer(why);
   }
@@ -130,13 +158,18 @@ export class DurableActivation extends Activation implements DurableContextOwner
     const inbox = this.#inbox;
     this.#callId = this.#fingerprint = undefined;
     if (transaction === undefined) this.#load(turn);
-    else if (turn === inbox?.readTurn) this.#flush(turn, () => this.#readInbox(turn, inbox));
+    else if (turn === inbox?.readTurn) this.#deliveries?.read();
+    else if (isMessage(turn) && turn.stage === "offered") this.#deliveries?.clear(turn);
     else if (!this.isStarted) {
-      transaction.isOpen = true;
+      transaction.open("its factory", false);
       this.start(turn);
-    } else if ("message" in turn) this.#runMessage(turn as MessageTurn, transaction);
+    } else if (isMessage(turn)) this.#runMessage(turn, inbox as InboxReader, transaction);
     else if ("callback" in turn || turn.idempotencyKey === undefined) this.#run(turn, transaction);
     else this.#runOnce(turn, turn.idempotencyKey, transaction);
+  }
+
+  protected override get turnScope(): Serving | undefined {
+    return this.#attempts.running;
   }
 
   protected override extend(context: ActorContext): ActorContext {
@@ -145,28 +178,39 @@ export class DurableActivation extends Activation implements DurableContextOwner
 
   /** The factory is a transaction of its own, so that a failed first call does not undo it. */
   protected override onStarted(turn: Turn): void {
+    const transaction = this.#transaction as Transaction;
     try {
       const lack = this.#durability.staleReads.map((name) => this.lacks(name)).find(Boolean);
       if (lack !== undefined) throw new TypeError(`staleReads is wrong: ${lack.message}`);
-      const effects = this.#transaction?.keep() ?? [];
-      this.#inbox?.onEffects(effects);
+      transaction.keep();
+      transaction.state.onStarted();
     } catch (thrown) {
       this.failToStart(turn, thrown);
       return;
     }
-    this.#flush(turn, () => {
+    const goOn = () => {
       this.expireIfLate(turn);
       if ("callback" in turn && turn.isCanceled) this.conclude();
       else this.begin(turn);
+    };
+    if (transaction.reminders.length === 0) {
+      this.#inbox?.onEffects(transaction.effects);
+      this.#flush(turn, goOn);
+      return;
+    }
+    const persistence = this.#persistence(() => this.running === turn && !isOver(turn));
+    this.#openDeliveries().reconcileReminders(transaction, persistence, (error) => {
+      if (this.running !== turn) return;
+      if (error === undefined) this.#flush(turn, goOn);
+      else this.#giveUp(turn, error);
     });
   }
 
   protected override failToStart(turn: Turn, thrown: unknown): void {
-    if (this.#transaction !== undefined) this.#transaction.isOpen = false;
-    this.#transaction = undefined;
+    this.#dropTransaction();
     const error = this.startFailure(thrown);
     this.#runtime.onStartFailed(this.#actor, error);
-    if ("callback" in turn) this.owner.report(error);
+    if ("callback" in turn) this.#runtime.failMessages(this.#actor, error);
     super.failToStart(turn, thrown);
   }
 
@@ -183,7 +227,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
       this.#needsConfirmation ||= !isStaleRead;
       this.#held.push({ call: turn, outcome });
     } else if (outcome instanceof Error) {
-      if ("message" in turn) this.#postpone(turn as MessageTurn, outcome, transaction);
+      if (isMessage(turn)) this.#postpone(turn, outcome, transaction);
       else this.owner.onTimerFailed(this.type, this.key, failure?.thrown ?? outcome);
     }
     this.conclude();
@@ -192,31 +236,47 @@ export class DurableActivation extends Activation implements DurableContextOwner
   protected override conclude(): void {
     const turn = this.running as Turn;
     const transaction = this.#transaction;
-    if (transaction?.isOpen === true) transaction.rollBack();
+    // A turn that is still open was refused before its method ran.
+    this.#attempts.keep();
     this.#turnsInBatch += 1;
     const mayShare =
       this.#durability.batch &&
       transaction?.isLarge === false &&
       (transaction.hasChanges || this.#needsConfirmation) &&
-      this.#turnsInBatch < BATCH_TURNS_MAX;
-    if (mayShare && this.state === "active" && this.takeTurn(this.owner.now())) return;
+      this.#turnsInBatch < BATCH_TURNS_MAX &&
+      // The next turn may end the process, and this message would be blamed.
+      !(isMessage(turn) && turn.stage === "noted");
+    if (mayShare && this.state === "active" && this.#extendBatch()) return;
     this.#flush(turn, () => {
-      this.#queueRead();
+      this.#deliveries?.queueNext();
       super.conclude();
     });
   }
 
+  /** Begins another turn before the commit. Returns false if none waits, or the time is up. */
+  #extendBatch(): boolean {
+    const now = this.owner.now();
+    if (this.#turnsInBatch === 1) this.#batchEndsAt = now + BATCH_MS_MAX;
+    if (now >= this.#batchEndsAt) return false;
+    this.#deliveries?.queueNext();
+    this.#isChaining = true;
+    const hasBegun = this.takeTurn(now);
+    this.#isChaining = false;
+    return hasBegun;
+  }
+
   protected override onStuck(turn: Turn, problem: GrapevineError): void {
     const transaction = this.#transaction;
-    if (transaction?.isOpen === true && "message" in turn && this.isStarted) {
+    if (transaction?.isOpen === true && isMessage(turn) && !this.isStarted) {
+      this.#runtime.failMessages(this.#actor, problem);
+    } else if (transaction?.isOpen === true && isMessage(turn)) {
       // Otherwise the next activation would begin with the same message, and so would all others.
       transaction.rollBack();
-      this.#postpone(turn as MessageTurn, problem, transaction);
+      this.#postpone(turn, problem, transaction);
       const commit = transaction.toCommit(this.#runtime.newToken());
       this.#runtime.batches.request("commit", commit, () => undefined);
     }
-    if (transaction !== undefined) transaction.isOpen = false;
-    this.#transaction = undefined;
+    this.#dropTransaction();
     this.#answer(problem);
     super.onStuck(turn, problem);
   }
@@ -225,6 +285,11 @@ export class DurableActivation extends Activation implements DurableContextOwner
     if (!this.isStarted || this.#transaction?.isTouched() !== true) return;
     const what = `${this.type}/${this.key} changed its state outside a turn, or in onStop`;
     this.owner.report(new GrapevineError("state_invalid", `${what}; that change is lost`));
+  }
+
+  protected override onOver(): void {
+    this.#attempts.end();
+    this.#streamGuard?.end();
   }
 
   protected override lateness(call: ActorCall, now: number): GrapevineError {
@@ -245,7 +310,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
     }
     this.#read(turn, "load", this.#actor, (stored) => {
       try {
-        this.#transaction = new Transaction(this.#actor, this.#durability, stored);
+        this.#transaction = this.#newTransaction(stored);
       } catch (thrown) {
         if (thrown instanceof GrapevineError && thrown.executed === "no") this.#fail(turn, thrown);
         else this.failToStart(turn, thrown);
@@ -255,8 +320,38 @@ export class DurableActivation extends Activation implements DurableContextOwner
     });
   }
 
+  #newTransaction(stored: StoredActor): Transaction {
+    const warn = (topic: string, text: string) =>
+      this.owner.warn(`${this.type} ${topic}`, new GrapevineError("state_invalid", text));
+    const options = {
+      actor: this.#actor,
+      durability: this.#durability,
+      attempts: this.#attempts,
+      warn,
+    };
+    return new Transaction(options, stored);
+  }
+
+  #dropTransaction(): void {
+    this.#attempts.abandon(this.#transaction?.state.value);
+    this.#transaction = undefined;
+  }
+
+  /** The store has keys as UTF-8, in which all lone surrogates are the same character. */
+  #checkKey(): GrapevineError | undefined {
+    if (this.key.isWellFormed()) return undefined;
+    const what = `${this.type} cannot be called: the key is not well-formed Unicode`;
+    return new GrapevineError("bad_request", what);
+  }
+
+  #open(turn: Turn, transaction: Transaction): void {
+    const mayHaveChanged = !this.#isChaining;
+    this.#isChaining = false;
+    transaction.open("method" in turn ? turn.method : (turn.label ?? "a timer"), mayHaveChanged);
+  }
+
   #run(turn: Turn, transaction: Transaction): void {
-    transaction.isOpen = true;
+    this.#open(turn, transaction);
     this.invoke(turn);
   }
 
@@ -279,9 +374,9 @@ export class DurableActivation extends Activation implements DurableContextOwner
     else this.#read(call, "receipts", { ...this.#actor, id }, run);
   }
 
-  #runMessage(turn: MessageTurn, transaction: Transaction): void {
+  #runMessage(turn: MessageTurn, inbox: InboxReader, transaction: Transaction): void {
     const { id, nonce, method, args: bytes } = turn.message;
-    this.#inbox?.onTaken(turn);
+    const consumption = inbox.take(turn);
     this.idleChecks = 0;
     this.#callId = `${nonce.toString(36)}-${id}`;
     const args = decodeCopy(bytes);
@@ -293,8 +388,8 @@ export class DurableActivation extends Activation implements DurableContextOwner
       this.conclude();
       return;
     }
-    transaction.isOpen = true;
-    for (const effect of consumptionOf(turn)) transaction.add(effect);
+    this.#open(turn, transaction);
+    transaction.add(consumption);
     this.callMethod(method, args as unknown[]);
   }
 
@@ -321,17 +416,28 @@ export class DurableActivation extends Activation implements DurableContextOwner
       const { answer, subscribe } = this.streams.open(turn as ActorCall, source);
       // Earlier turns of the batch publish first: their changes are in the state that this one saw.
       transaction.afterSave(subscribe);
+      this.#guardStreams();
       return { answer };
     } catch (thrown) {
       return thrown instanceof GrapevineError ? thrown : remoteError(thrown);
     }
   }
 
+  #guardStreams(): void {
+    const guarded = {
+      actor: this.#actor,
+      hasStreams: () => this.streams.size > 0,
+      restingToken: () => (this.#isCommitting ? undefined : this.#transaction?.token),
+      stop: () => this.stop(),
+    };
+    this.#streamGuard ??= new StreamGuard(guarded, this.#runtime.batches, this.owner);
+    this.#streamGuard.onOpened();
+  }
+
   #postpone(turn: MessageTurn, cause: GrapevineError | RemoteError, transaction: Transaction) {
     const { postponement, problem } = failureOf(turn.message, cause);
     transaction.postpone(postponement);
-    this.#runtime.watch.onMessageFailed(this.#actor.type);
-    this.owner.report(problem);
+    this.#runtime.onMessageFailed(this.#actor, problem);
   }
 
   /** Commits or confirms the turns that have run, answers them, and goes on with `next`. */
@@ -343,11 +449,13 @@ export class DurableActivation extends Activation implements DurableContextOwner
     const end = (error: GrapevineError | undefined, commit?: Commit) => {
       if (this.running !== turn) return;
       this.#askedAt = this.#trouble = undefined;
+      this.#isCommitting = false;
       if (error !== undefined) {
         this.#giveUp(turn, error);
         return;
       }
       if (commit !== undefined) transaction?.onCommitted(commit);
+      if (commit !== undefined || needsConfirmation) this.#streamGuard?.onConfirmed();
       transaction?.onSaved();
       this.#answer(undefined);
       if (commit !== undefined) this.#wakeReceivers(commit);
@@ -356,6 +464,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
     if (transaction?.hasChanges === true) {
       const commit = transaction.toCommit(this.#runtime.newToken());
       const persistence = this.#persistence(() => this.running === turn);
+      this.#isCommitting = true;
       save(persistence, commit, (error) => end(error, commit));
     } else if (transaction !== undefined && needsConfirmation) this.#confirm(transaction, end);
     else end(undefined);
@@ -374,7 +483,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
 
   /** What is in memory can no longer be trusted. Waiting calls go to the next activation. */
   #giveUp(turn: Turn, error: GrapevineError): void {
-    this.#transaction = undefined;
+    this.#dropTransaction();
     if (error.short === "state_conflict") this.#runtime.watch.onConflict(this.#actor.type);
     // Messages stay in the store and are tried again, so their conflicts are routine.
     const isRoutine = error.short === "state_conflict" && ("message" in turn || "method" in turn);
@@ -423,7 +532,9 @@ export class DurableActivation extends Activation implements DurableContextOwner
       return;
     }
     if (error.short === "state_too_new" && !this.#isLatest) this.#runtime.wake(this.#actor, true);
+    else if (error.short === "store_damaged") this.#runtime.failMessages(this.#actor, error);
     else if (error.short !== "store_unavailable") this.owner.report(error);
+    if (isMessage(turn)) this.#inbox?.skip(turn);
     this.#skipRead();
   }
 
@@ -455,26 +566,34 @@ export class DurableActivation extends Activation implements DurableContextOwner
   }
 
   #wake(): void {
-    this.#inbox ??= new InboxReader();
-    this.#inbox.onWake();
-    this.#queueRead();
+    const deliveries = this.#openDeliveries();
+    deliveries.inbox.onWake();
+    // A turn that is running queues the next one when it ends, behind the calls that came meanwhile.
+    if (!this.isBusy) deliveries.queueNext();
   }
 
-  #queueRead(): void {
-    const turn = this.#inbox?.nextRead();
-    if (turn !== undefined) this.pushTimer(turn);
+  #openDeliveries(): Deliveries {
+    if (this.#deliveries !== undefined) return this.#deliveries;
+    const receiver: Receiver = {
+      actor: this.#actor,
+      isStarted: () => this.isStarted,
+      queue: (turn) => this.pushTimer(turn),
+      flush: (turn, next) => this.#flush(turn, next),
+      ask: (turn, name, input, next) => this.#read(turn, name, input, next),
+      run: (turn) => this.begin(turn),
+      pass: () => {
+        // Wake-ups pass no policy, so one in vain must not hold a place among the activations.
+        const isNeeded = this.isStarted || this.waiting > 0 || this.#inbox?.hasWork;
+        if (!isNeeded) this.stop();
+        this.conclude();
+      },
+    };
+    this.#deliveries = new Deliveries(receiver, this.#runtime, this.owner);
+    return this.#deliveries;
   }
 
-  /** The token was read first: if another activation consumes one of these, our commit fails. */
-  #readInbox(turn: Turn, reader: InboxReader): void {
-    reader.onReading();
-    this.#read(turn, "inboxes", this.#actor, (inbox) => {
-      for (const message of reader.onRead(inbox)) this.pushTimer(message);
-      // Wake-ups pass no policy, so one in vain must not hold a place among the activations.
-      const isNeeded = this.isStarted || this.waiting > 0 || reader.hasWork;
-      if (!isNeeded) this.stop();
-      this.conclude();
-    });
+  get #inbox(): InboxReader | undefined {
+    return this.#deliveries?.inbox;
   }
 
   #wakeReceivers({ sent }: Commit): void {
@@ -485,6 +604,10 @@ export class DurableActivation extends Activation implements DurableContextOwner
       else this.#runtime.wake(receiver);
     }
   }
+}
+
+function isMessage(turn: Turn): turn is MessageTurn {
+  return "message" in turn;
 }
 
 function isOver(turn: Turn): boolean {

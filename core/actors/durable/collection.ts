@@ -1,11 +1,11 @@
 /** A collection: entries that are read from the store on demand, and changed with the turn's commit. */
 import { GrapevineError } from "../../errors.ts";
 import type { Done, Entry, EntryRange } from "../store/contract.ts";
-import { UNDECODABLE } from "../values.ts";
+import { decodeCopy, UNDECODABLE } from "../values.ts";
 import type { Collection, ListOptions } from "./api.ts";
 import { checkFields, checkName, checkText, encodeItem, invalid } from "./arguments.ts";
 import { ENTRY_KEY_BYTES_MAX, LIST_ENTRIES_MAX } from "./limits.ts";
-import { decodeCopy, type Transaction } from "./transaction.ts";
+import type { Transaction } from "./transaction.ts";
 
 export interface EntryReader {
   defer<Value>(): PromiseWithResolvers<Value>;

@@ -4,6 +4,7 @@ import type { ActorId, OutgoingMessage } from "../store/contract.ts";
 import { validateNames } from "../wire.ts";
 import type { AnyDurableDefinition, DurableContext, ReminderOptions } from "./api.ts";
 import { checkFields, checkName, encodeItem, invalid } from "./arguments.ts";
+import type { Attempts } from "./attempt.ts";
 import { createCollection, type EntryReader } from "./collection.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -14,6 +15,10 @@ export interface DurableContextOwner extends EntryReader {
   whyNotCallable(method: string): string | undefined;
 }
 
+/** Returns the state without counting as a use of it, for the test kit. */
+export const PEEK_STATE: unique symbol = Symbol("peek at the state");
+
+type SetTimer = ActorContext["after"];
 type Timing = Pick<OutgoingMessage, "name" | "atMs" | "afterMs" | "everyMs">;
 
 const AT_ONCE: Timing = { name: null, atMs: null, afterMs: null, everyMs: null };
@@ -48,12 +53,20 @@ export function extendContext(
       transaction.erase();
     },
   };
-  return Object.defineProperties(Object.assign(context, functions), {
+  const { attempts } = transaction;
+  const { stop } = context;
+  const guarded: Pick<ActorContext, "after" | "every" | "stop"> = {
+    after: withTurn("ctx.after()", context.after, attempts),
+    every: withTurn("ctx.every()", context.every, attempts),
+    stop() {
+      if (attempts.failed()?.refuse("called ctx.stop()") === undefined) stop();
+    },
+  };
+  return Object.defineProperties(Object.assign(context, functions, guarded), {
+    [PEEK_STATE]: { value: () => transaction.state.value },
     state: {
-      get: () => transaction.state,
-      set: (state: unknown) => {
-        transaction.state = state;
-      },
+      get: () => transaction.state.get(),
+      set: (state: unknown) => transaction.state.set(state),
     },
     call: {
       get() {
@@ -62,6 +75,23 @@ export function extendContext(
       },
     },
   }) as DurableContext<unknown>;
+}
+
+/** Makes setting and canceling a timer part of the turn: neither holds if the turn fails. */
+function withTurn(what: string, setTimer: SetTimer, attempts: Attempts): SetTimer {
+  return (delayMs, callback) => {
+    if (attempts.failed()?.refuse(`called ${what}`) !== undefined) return () => undefined;
+    const cancel = setTimer(delayMs, callback);
+    const setter = attempts.own;
+    setter?.onEnd((isKept) => isKept || cancel());
+    return () => {
+      const { own } = attempts;
+      const failed = attempts.failed();
+      if (failed !== undefined && failed !== setter) failed.refuse("canceled a timer");
+      else if (own === undefined || own === setter) cancel();
+      else own.onEnd((isKept) => isKept && cancel());
+    };
+  };
 }
 
 function senderFor(

@@ -1,18 +1,26 @@
-/** The messages that an activation has read from the store, and what becomes of those that fail. */
-import { GrapevineError } from "../../errors.ts";
+/**
+ * The messages that an activation has read from the store. They enter its mailbox one at a time, so
+ * a call waits for at most one of them, however many there are.
+ */
 import type { TimerTurn } from "../context.ts";
-import { INBOX_PAGE, type Inbox, type MessageRow, type Postponement } from "../store/contract.ts";
-import { MESSAGE_TRIES_MAX } from "./limits.ts";
+import {
+  INBOX_PAGE,
+  type Inbox,
+  type MessageRow,
+  type OutgoingMessage,
+} from "../store/contract.ts";
+import { nextRepetition } from "./reminders.ts";
 import type { Effect } from "./transaction.ts";
-
-const RETRY_MS_MIN = 1_000;
-const RETRY_MS_MAX = 60 * 60 * 1_000;
-const ERROR_CHARS_MAX = 1_000;
+import { isOrdered } from "./tries.ts";
 
 export interface MessageTurn extends TimerTurn {
-  readonly message: MessageRow;
-  /** When the store handed it out. */
+  message: MessageRow;
+  /** When the store handed it out, by the store's clock. */
   readonly readAtMs: number;
+  /** It was among the first that this activation read. */
+  readonly isInherited: boolean;
+  /** "noted": the store knows that this try has begun. */
+  stage: "read" | "offered" | "cleared" | "noted";
 }
 
 export class InboxReader {
@@ -23,11 +31,20 @@ export class InboxReader {
     isQueued: false,
     isCanceled: false,
   };
-  readonly #waiting = new Set<MessageTurn>();
+  #waiting: MessageTurn[] = [];
+  /** Reminders that the factory has set while they were due. They apply from the next repetition. */
+  readonly #wanted = new Map<string, OutgoingMessage>();
   #hasMore = false;
+  #hasRead = false;
+  /** What to add to this process's clock to get the store's. */
+  #clockOffsetMs = 0;
 
   get hasWork(): boolean {
-    return this.#hasMore || this.#waiting.size > 0;
+    return this.#hasMore || this.#waiting.length > 0;
+  }
+
+  storeTime(now: number): number {
+    return Math.floor(now + this.#clockOffsetMs);
   }
 
   /** The store may have messages that were not read yet. */
@@ -35,9 +52,15 @@ export class InboxReader {
     this.#hasMore = true;
   }
 
-  /** Returns the turn that reads the inbox if it is needed, and all earlier messages have run. */
-  nextRead(): TimerTurn | undefined {
-    if (!this.#hasMore || this.#waiting.size > 0 || this.readTurn.isQueued) return undefined;
+  /** Returns the turn to queue, unless one is queued: the next message, or else a read. */
+  next(): TimerTurn | undefined {
+    const [first] = this.#waiting;
+    if (first !== undefined) {
+      if (first.stage !== "read") return undefined;
+      first.stage = "offered";
+      return first;
+    }
+    if (!this.#hasMore || this.readTurn.isQueued) return undefined;
     this.readTurn.isQueued = true;
     return this.readTurn;
   }
@@ -47,72 +70,63 @@ export class InboxReader {
     this.#hasMore = false;
   }
 
-  onRead({ messages, nowMs }: Inbox): MessageTurn[] {
-    if (messages.length >= INBOX_PAGE) this.#hasMore = true;
+  onRead({ messages, nowMs }: Inbox, now: number): void {
+    this.#clockOffsetMs = nowMs - now;
     // The read may have been queued again while it was under way.
-    if (this.#waiting.size > 0) {
+    if (this.#waiting.length > 0) {
       this.#hasMore = true;
-      return [];
+      return;
     }
-    return messages.map((message) => {
-      const turn = {
-        callback: ignore,
-        label: `the message ${message.method}`,
-        isQueued: true,
-        isCanceled: false,
-        message,
-        readAtMs: nowMs,
-      };
-      this.#waiting.add(turn);
-      return turn;
-    });
+    if (messages.length >= INBOX_PAGE) this.#hasMore = true;
+    const isInherited = !this.#hasRead;
+    this.#hasRead = true;
+    this.#waiting = messages.map((message) => ({
+      callback: ignore,
+      label: `the message ${message.method}`,
+      isQueued: true,
+      isCanceled: false,
+      message,
+      readAtMs: nowMs,
+      isInherited,
+      stage: "read",
+    }));
   }
 
-  onTaken(turn: MessageTurn): void {
-    this.#waiting.delete(turn);
+  /** Returns the effects of running the message, which those of its method may override. */
+  take(turn: MessageTurn): Effect {
+    this.#waiting = this.#waiting.filter((each) => each !== turn);
+    const { id, name, everyMs } = turn.message;
+    const wanted = name === null ? undefined : this.#wanted.get(name);
+    if (name === null || (wanted ?? { everyMs }).everyMs === null) return { kind: "consume", id };
+    return { kind: "remind", name, message: nextRepetition(turn.message, turn.readAtMs, wanted) };
+  }
+
+  /** The message does not run now, nor those that must follow it. A scan wakes the actor again. */
+  skip(turn: MessageTurn): void {
+    const holdsBack = isOrdered(turn.message);
+    this.#drop((each) => each === turn || (holdsBack && isOrdered(each.message)));
+    if (holdsBack) this.#hasMore = false;
+  }
+
+  onFactoryReminder(name: string, wanted: OutgoingMessage): void {
+    this.#wanted.set(name, wanted);
   }
 
   /** A reminder that has been read must not run once a turn has replaced or canceled it. */
   onEffects(effects: readonly Effect[]): void {
-    if (this.#waiting.size === 0) return;
-    for (const effect of effects) {
-      if (effect.kind !== "remind" && effect.kind !== "erase") continue;
-      for (const turn of this.#waiting) {
-        const { name } = turn.message;
-        if (name === null || (effect.kind === "remind" && effect.name !== name)) continue;
-        turn.isCanceled = true;
-        this.#waiting.delete(turn);
-      }
-    }
+    if (this.#waiting.length === 0 && this.#wanted.size === 0) return;
+    const names = new Set(effects.flatMap((each) => (each.kind === "remind" ? [each.name] : [])));
+    const isErased = effects.some(({ kind }) => kind === "erase");
+    if (names.size === 0 && !isErased) return;
+    const isGone = (name: string | null) => name !== null && (isErased || names.has(name));
+    this.#drop(({ message }) => isGone(message.name));
+    for (const name of this.#wanted.keys()) if (isGone(name)) this.#wanted.delete(name);
   }
-}
 
-/** The effects of running a message, besides those of its method, which may override them. */
-export function consumptionOf({ message, readAtMs }: MessageTurn): Effect[] {
-  const { id, type, key, name, method, args, everyMs, dueAtMs } = message;
-  if (name === null || everyMs === null) return [{ kind: "consume", id }];
-  const atMs = readAtMs + everyMs - ((readAtMs - Number(dueAtMs)) % everyMs);
-  const next = { type, key, name, method, args, everyMs, atMs, afterMs: null };
-  return [{ kind: "remind", name, message: next }];
-}
-
-/** Decides when a failed message is tried again, and describes that for the host's owner. */
-export function failureOf(
-  { id, type, key, name, method, tries }: MessageRow,
-  cause: Error,
-): { readonly postponement: Postponement; readonly problem: GrapevineError } {
-  const isParked = tries + 1 >= MESSAGE_TRIES_MAX;
-  const afterMs = isParked ? null : Math.min(RETRY_MS_MIN * 2 ** tries, RETRY_MS_MAX);
-  const error = `${cause.name}: ${cause.message}`.slice(0, ERROR_CHARS_MAX).toWellFormed();
-  const what = `${name === null ? "message" : "reminder"} ${id}, ${method} of ${type}/${key}`;
-  const next =
-    afterMs === null
-      ? `it is parked until \`grapevine store retry ${id}\``
-      : `it is tried again in ${afterMs / 1_000} s`;
-  const text = `${what}, failed in try ${tries + 1}: ${error}; ${next}`;
-  const short = cause instanceof GrapevineError ? cause.short : "handler_error";
-  const problem = new GrapevineError(short, text, { cause, saved: "no" });
-  return { postponement: { id, afterMs, error }, problem };
+  #drop(isDropped: (turn: MessageTurn) => boolean): void {
+    for (const turn of this.#waiting) turn.isCanceled = isDropped(turn);
+    this.#waiting = this.#waiting.filter(({ isCanceled }) => !isCanceled);
+  }
 }
 
 function ignore(): void {}

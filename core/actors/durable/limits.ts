@@ -15,3 +15,5 @@ export const ENTRY_KEY_BYTES_MAX = 1_024;
 export const LIST_ENTRIES_MAX = 1_000;
 /** Failed tries after which a message is parked. */
 export const MESSAGE_TRIES_MAX = 30;
+/** Tries in a row without a result after which it is parked: each may have ended a process. */
+export const INTERRUPTIONS_MAX = 5;

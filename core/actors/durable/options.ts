@@ -6,17 +6,23 @@ const COMMON = ["mailbox", "idleMs", "rebalance", "stuckMs", "http"];
 const DURABLE = ["version", "migrate", "batch", "staleReads"] as const;
 const VERSION_MAX = 2 ** 31 - 1;
 
+/** A warning, not an error: programs of releases without durable types may pass any option. */
+export function idleOptions(
+  type: string,
+  options: Partial<DurableOptions<unknown>>,
+): string | undefined {
+  const idle = DURABLE.filter((name) => options[name] !== undefined);
+  if (options.state !== undefined || idle.length === 0) return undefined;
+  return `the actor type ${type} ignores ${idle.join(" and ")}, and stores nothing; add the option state`;
+}
+
 /** Returns undefined for a type without state. Throws invalid_argument. */
 export function readDurability(
   type: string,
   options: Partial<DurableOptions<unknown>>,
 ): Durability | undefined {
   const { state, version = 1, migrate, batch = false, staleReads = [] } = options;
-  if (state === undefined) {
-    const idle = DURABLE.find((name) => options[name] !== undefined);
-    if (idle !== undefined) throw invalid(`${type}: ${idle} needs the option state`);
-    return undefined;
-  }
+  if (state === undefined) return undefined;
   checkFields(`the actor type ${type}`, options, ["state", ...DURABLE, ...COMMON]);
   if (typeof state !== "function") {
     throw invalid(`${type}: state is a function that returns the state of a new actor`);

@@ -18,6 +18,7 @@ import type { Vitals } from "../vitals.ts";
 import { DurableActivation } from "./activation.ts";
 import type { AnyDurableDefinition } from "./api.ts";
 import { StoreWatch } from "./store-watch.ts";
+import { startFailuresOf } from "./tries.ts";
 
 /** What a process must provide to host durable types. */
 export interface DurableSeams {
@@ -39,6 +40,8 @@ const SCAN_INTERVAL_MS = 250;
 const SCAN_MESSAGES_MAX = 1_000;
 /** A message that has not been consumed by then wakes its receiver again. */
 const REST_MS = 2_000;
+/** Looking past a backlog reads all of it, and so takes at most this share of the time. */
+const LOOK_SHARE = 0.1;
 const SWEEP_INTERVAL_MS = 10_000;
 const SWEEP_ROWS_MAX = 5_000;
 /** After this many failures within FAILURE_WINDOW_MS, a key's factory rests for as long. */
@@ -64,6 +67,7 @@ export class DurableRuntime {
   #isPaused = true;
   #isFailing = false;
   #sweepAt = 0;
+  #lookAt = 0;
 
   constructor(options: DurableRuntimeOptions) {
     this.watch = new StoreWatch(options.store, options.clock);
@@ -136,6 +140,26 @@ export class DurableRuntime {
     this.#failures.set(nameOf(actor), { times, error });
   }
 
+  onMessageFailed({ type }: ActorId, problem: GrapevineError): void {
+    this.watch.onMessageFailed(type);
+    this.#options.report(problem);
+  }
+
+  /** Counts a try for the due messages of an actor that cannot start. */
+  failMessages(actor: ActorId, cause: GrapevineError): void {
+    this.batches.request("inboxes", actor, (inbox) => {
+      if (inbox instanceof GrapevineError) {
+        this.#options.report(cause);
+        return;
+      }
+      for (const { note, problem } of startFailuresOf(inbox.messages, cause, inbox.nowMs)) {
+        this.batches.request("noteTries", note, (isNoted) => {
+          if (isNoted !== false) this.onMessageFailed(actor, problem ?? cause);
+        });
+      }
+    });
+  }
+
   /** The error for calls to an actor whose factory must not run yet. */
   whyResting(actor: ActorId): GrapevineError | undefined {
     const failures = this.#failures.get(nameOf(actor));
@@ -164,8 +188,28 @@ export class DurableRuntime {
       if (hasFailed && !this.#isFailing) report(actors);
       this.#isFailing = hasFailed;
       if (!hasFailed) for (const actor of actors) this.wake(actor);
+      if (!hasFailed) this.#lookPastBacklog(actors);
       if (!hasFailed && clock.now() >= this.#sweepAt) this.#sweep();
       this.#planScan();
+    });
+  }
+
+  /** A scan takes the oldest messages, which may all be those of a few keys. This finds the others. */
+  #lookPastBacklog(taken: readonly ActorId[]): void {
+    const { store, clock } = this.#options;
+    const startedAt = clock.now();
+    const isFew = (type: string) => {
+      const count = taken.filter((actor) => actor.type === type).length;
+      return count > 0 && count < SCAN_MESSAGES_MAX / 2;
+    };
+    const types = startedAt < this.#lookAt ? [] : this.#types.filter(isFew);
+    if (types.length === 0) return;
+    this.#lookAt = Number.POSITIVE_INFINITY;
+    store.request("dueActors", { types, limit: SCAN_MESSAGES_MAX }, (actors) => {
+      this.#lookAt = startedAt + (clock.now() - startedAt) / LOOK_SHARE;
+      if (actors instanceof GrapevineError || this.#isPaused) return;
+      const woken = new Set(taken.map(nameOf));
+      for (const actor of actors) if (!woken.has(nameOf(actor))) this.wake(actor);
     });
   }
 

@@ -13,9 +13,13 @@ import type {
   Token,
 } from "../store/contract.ts";
 import { NO_EFFECTS } from "../store/contract.ts";
-import { decodeValue, encodeValue, isPlainObject, UNDECODABLE } from "../values.ts";
+import { decodeCopy, encodeValue, isPlainObject } from "../values.ts";
 import type { Durability } from "./api.ts";
+import type { Attempts } from "./attempt.ts";
 import { STATE_BYTES_MAX, TURN_BYTES_MAX, TURN_EFFECTS_MAX } from "./limits.ts";
+import { LiveState } from "./live-state.ts";
+import { isConstant, stateOf } from "./loaded-state.ts";
+import { normalize } from "./normalize.ts";
 
 export type Effect =
   | { readonly kind: "erase" }
@@ -26,14 +30,27 @@ export type Effect =
   | { readonly kind: "postpone"; readonly postponement: Postponement }
   | { readonly kind: "receipt"; readonly receipt: Receipt };
 
+export interface TransactionOptions {
+  readonly actor: ActorId;
+  readonly durability: Durability;
+  readonly attempts: Attempts;
+  /** Reports a mistake in the actor's code, once for each topic and type. */
+  readonly warn: (topic: string, text: string) => void;
+}
+
+const DELETED =
+  "was deleted, and has its initial value again; set it to undefined, or leave it out of state()";
+
 export class Transaction {
-  state: unknown;
+  readonly state: LiveState;
   /** The token of the last commit that this activation knows. */
   token: Token;
-  /** Whether a turn is running, so that effects may be added. */
-  isOpen = false;
   readonly actor: ActorId;
+  readonly attempts: Attempts;
   readonly #durability: Durability;
+  readonly #warn: TransactionOptions["warn"];
+  /** The fields that a reload would add if they were missing. */
+  readonly #initialFields: readonly string[];
   /** The state at the last commit, and after the last turn that succeeded. */
   #storedBytes: Uint8Array;
   #keptBytes: Uint8Array;
@@ -47,15 +64,29 @@ export class Transaction {
   #keptCallbacks = 0;
 
   /** Throws a GrapevineError if the stored state cannot be read, or what `state` or `migrate` throws. */
-  constructor(actor: ActorId, durability: Durability, stored: StoredActor) {
+  constructor({ actor, durability, attempts, warn }: TransactionOptions, stored: StoredActor) {
     this.actor = actor;
+    this.attempts = attempts;
     this.#durability = durability;
+    this.#warn = warn;
     this.token = stored.token;
     this.#isBlank = stored.state === null;
-    this.state = stateOf(actor, durability, stored);
-    this.#storedBytes = this.#keptBytes = new Uint8Array(this.#encode());
+    const initial = durability.state();
+    this.#initialFields = isPlainObject(initial) ? Object.keys(initial) : [];
+    const state = stateOf(actor, durability, stored, initial);
+    this.#storedBytes = this.#keptBytes = new Uint8Array(this.#encode(state));
     // A copy, because state() may return objects that all keys share.
-    this.state = decodeCopy(this.#storedBytes);
+    this.state = new LiveState(decodeCopy(this.#storedBytes), attempts.failed);
+    if (this.#isBlank && !isConstant(durability, this.#keptBytes)) {
+      const what = `state() of ${actor.type} returns different values, so each actor is stored at once`;
+      warn("state()", `${what}; set times and random ids in a method`);
+      this.#storedBytes = new Uint8Array();
+    }
+  }
+
+  /** Whether a turn is running, so that effects may be added. */
+  get isOpen(): boolean {
+    return this.attempts.running !== undefined;
   }
 
   /** Everything since the last commit, in order. */
@@ -72,8 +103,17 @@ export class Transaction {
     return this.#keptEffects >= TURN_EFFECTS_MAX || this.#keptEffectBytes >= STATE_BYTES_MAX;
   }
 
+  /** Begins a turn. `mayHaveChanged`: other code has had the chance to run since the last one. */
+  open(label: string, mayHaveChanged: boolean): void {
+    if (mayHaveChanged) this.#settleChangesBetweenTurns();
+    this.state.onTurn();
+    this.attempts.begin(label);
+  }
+
   /** Throws unless a turn is running. `what`: the function that the actor has called. */
   checkOpen(what: string): void {
+    const failed = this.attempts.failed();
+    if (failed !== undefined) throw failed.refuse(`called ${what}`);
     if (this.isOpen) return;
     const { type, key } = this.actor;
     const why = "it must be called, and awaited, within a method, timer or factory";
@@ -107,6 +147,7 @@ export class Transaction {
 
   /** The turns so far are committed or confirmed. */
   onSaved(): void {
+    this.attempts.onSaved();
     if (this.#keptCallbacks === 0) return;
     const callbacks = this.#callbacks;
     this.#callbacks = [];
@@ -116,14 +157,14 @@ export class Transaction {
 
   erase(): void {
     this.add({ kind: "erase" });
-    this.#replaceState(this.#initialBytes());
+    this.state.replace(decodeCopy(this.#initialBytes()));
   }
 
   /** Whether the running turn has changed anything. */
   isTouched(): boolean {
     if (this.#effects.length > this.#keptEffects) return true;
     try {
-      return !isSame(this.#encode(), this.#keptBytes);
+      return !isSame(this.#encode(this.state.value), this.#keptBytes);
     } catch {
       return true;
     }
@@ -131,13 +172,12 @@ export class Transaction {
 
   /** Ends a turn that has succeeded, and returns its effects. Throws if the state cannot be saved. */
   keep(): readonly Effect[] {
-    const bytes = this.#encode();
-    if (!isSame(bytes, this.#keptBytes)) this.#keptBytes = new Uint8Array(bytes);
+    this.#keepState();
     const added = this.#effects.slice(this.#keptEffects);
     this.#keptEffects = this.#effects.length;
     this.#keptEffectBytes = this.#effectBytes;
     this.#keptCallbacks = this.#callbacks.length;
-    this.isOpen = false;
+    this.attempts.keep();
     return added;
   }
 
@@ -146,8 +186,24 @@ export class Transaction {
     this.#effects.length = this.#keptEffects;
     this.#callbacks.length = this.#keptCallbacks;
     this.#effectBytes = this.#keptEffectBytes;
-    this.isOpen = false;
-    if (this.isTouched()) this.#replaceState(this.#keptBytes);
+    this.attempts.fail(this.state.rollBack(decodeCopy(this.#keptBytes)));
+  }
+
+  /** The reminders that the turns since the last commit have set, and not canceled. */
+  get reminders(): readonly OutgoingMessage[] {
+    const { clears, sent } = this.#effects.length === 0 ? NO_EFFECTS : fold(this.#effects);
+    return clears ? [] : sent.filter(({ name }) => name !== null);
+  }
+
+  /** Replaces what the turns have done to these reminders; undefined undoes it. No turn is open. */
+  revise(reminders: ReadonlyMap<string, OutgoingMessage | undefined>): void {
+    this.#effects = this.#effects.filter(
+      (effect) => effect.kind !== "remind" || !reminders.has(effect.name),
+    );
+    for (const [name, message] of reminders) {
+      if (message !== undefined) this.add({ kind: "remind", name, message });
+    }
+    this.#keptEffects = this.#effects.length;
   }
 
   /** Notes that a message has failed. No turn is open. */
@@ -181,19 +237,57 @@ export class Transaction {
     return new Uint8Array(encodeValue(this.#durability.state(), true));
   }
 
-  /** Keeps the outermost object, so that `const { state } = ctx` stays valid. */
-  #replaceState(bytes: Uint8Array): void {
-    const [former, next] = [this.state, decodeCopy(bytes)];
-    this.state = next;
-    if (!isPlainObject(former) || !isPlainObject(next) || !Object.isExtensible(former)) return;
-    if (!Object.keys(former).every((name) => Reflect.deleteProperty(former, name))) return;
-    this.state = Object.defineProperties(former, Object.getOwnPropertyDescriptors(next));
+  /** Throws if the state cannot be saved. */
+  #keepState(): void {
+    let bytes = this.#encode(this.state.value);
+    if (this.#normalize()) bytes = this.#encode(this.state.value);
+    if (!isSame(bytes, this.#keptBytes)) this.#keptBytes = new Uint8Array(bytes);
   }
 
-  #encode(): Uint8Array {
+  /** Does to the state what a reload would. Returns whether that has changed it. */
+  #normalize(): boolean {
+    const { type, key } = this.actor;
+    const warn = (path: string, why: string) =>
+      this.#warn(why, `as after a reload, ctx.state${path} of ${type}/${key} ${why}`);
+    const { state, repair } = normalize(this.state.value);
+    if (repair !== undefined) {
+      this.state.replace(state);
+      warn(repair.path, repair.why);
+    }
+    const fields = this.state.value;
+    const isMissing = (name: string) => !Object.hasOwn(fields as object, name);
+    if (!isPlainObject(fields) || !this.#initialFields.some(isMissing)) return repair !== undefined;
+    const initial = decodeCopy(this.#initialBytes()) as Record<string, unknown>;
+    for (const name of this.#initialFields.filter(isMissing)) {
+      this.state.add(name, initial[name]);
+      warn(`.${name}`, DELETED);
+    }
+    return true;
+  }
+
+  /** Such changes are kept for the next commit, whatever becomes of the turn that begins. */
+  #settleChangesBetweenTurns(): void {
+    const warn = (fate: string) => {
+      const what = `${this.actor.type}/${this.actor.key} changed its state between turns`;
+      this.#warn(fate, `${what}; ${fate}; await the work in its method, or use ctx.after()`);
+    };
+    if (this.state.undoDoubtfulChanges(() => decodeCopy(this.#keptBytes))) {
+      warn("that change is lost, because it may be that of a failed turn");
+    }
+    if (!this.isTouched()) return;
+    try {
+      this.#keepState();
+      warn("that change is saved only with the next turn");
+    } catch {
+      this.state.replace(decodeCopy(this.#keptBytes));
+      warn("that change is lost, because it cannot be saved");
+    }
+  }
+
+  #encode(state: unknown): Uint8Array {
     let problem: string;
     try {
-      const bytes = encodeValue(this.state, true);
+      const bytes = encodeValue(state, true);
       if (bytes.length <= STATE_BYTES_MAX) return bytes;
       problem = `it has ${bytes.length} bytes, more than ${STATE_BYTES_MAX}; use ctx.collection()`;
     } catch (thrown) {
@@ -204,38 +298,8 @@ export class Transaction {
   }
 }
 
-/** The value shares no memory with the bytes, which must stay as they were stored. */
-export function decodeCopy(bytes: Uint8Array): unknown {
-  return decodeValue(Buffer.from(bytes));
-}
-
 function isSame(one: Uint8Array, other: Uint8Array): boolean {
   return one.length === other.length && Buffer.compare(one, other) === 0;
-}
-
-function stateOf({ type, key }: ActorId, durability: Durability, stored: StoredActor): unknown {
-  const { version, migrate } = durability;
-  if (stored.state === null) return durability.state();
-  if (stored.version > version) {
-    const what = `${type}/${key} was saved with version ${stored.version} of its state`;
-    throw new GrapevineError("state_too_new", `${what}, but its host has ${version}; upgrade it`);
-  }
-  const found = decodeCopy(stored.state);
-  if (found === UNDECODABLE) {
-    const remedy = "restore a backup, or remove the actor with `grapevine store erase`";
-    const what = `the stored state of ${type}/${key} cannot be decoded`;
-    throw new GrapevineError("store_damaged", `${what}; ${remedy}`);
-  }
-  const isOld = stored.version < version && migrate !== undefined;
-  const state = isOld ? migrate(found, stored.version) : found;
-  if (
-    isOld &&
-    (state === undefined || typeof (state as PromiseLike<0> | null)?.then === "function")
-  ) {
-    throw new TypeError("migrate must return the new state, and cannot be async");
-  }
-  const initial = durability.state();
-  return isPlainObject(state) && isPlainObject(initial) ? { ...initial, ...state } : state;
 }
 
 /** Keeps only the last change to each entry and reminder. */

@@ -1,4 +1,5 @@
 /** A process that hosts actors, in virtual time, and calls with recorded outcomes. */
+import { createScope } from "../../../agent/actors/scope.ts";
 import type { ActorCall } from "../../../core/actors/call.ts";
 import { CallTarget } from "../../../core/actors/call.ts";
 import { type AnyActorDefinition, actorService } from "../../../core/actors/definition.ts";
@@ -33,6 +34,7 @@ export class HostFixture {
       random: new SeededRandom(1),
       soon: queueMicrotask,
       later: setImmediate,
+      createScope,
       onHomeless: (call) => this.homeless.push(call),
       onPassivated: (_service, key) => this.passivated.push(key),
       reference: (definition, key) => `${definition.name}/${key}`,

@@ -1,3 +1,4 @@
+import { EventEmitter, once } from "node:events";
 import { describe, expect, it } from "vitest";
 import { type ActorCaller, referenceTo } from "../../../agent/actors/reference.ts";
 import { defineActor, type Ref, withOptions } from "../../../core/actors/definition.ts";
@@ -5,6 +6,7 @@ import { MemoryStore } from "../../../core/actors/store/memory-store.ts";
 import { GrapevineError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/types.ts";
 import { Cluster } from "./cluster.ts";
+import { HostFixture } from "./fixture.ts";
 
 const steps: string[] = [];
 
@@ -31,6 +33,14 @@ const Numbers = defineActor("numbers", (ctx) => ({
   ping: async () => "pong",
   tick: async () => ctx.topic("ticks").publish(1),
   ticks: async () => ctx.topic("ticks").subscribe(),
+  events: async () =>
+    ctx.stream(async function* (signal) {
+      try {
+        yield await once(new EventEmitter(), "never", { signal });
+      } finally {
+        steps.push("closed");
+      }
+    }),
   count: async (last: number, isFailing = false) =>
     ctx.stream(async function* () {
       try {
@@ -45,6 +55,16 @@ const Numbers = defineActor("numbers", (ctx) => ({
     }),
 }));
 
+function callerOf(cluster: Cluster, from: string): ActorCaller {
+  const { clock } = cluster;
+  return {
+    now: () => clock.now(),
+    start: (call) => cluster.node(from).actors.router.call(call),
+    after: (delayMs, callback) => void clock.at((clock.now() + delayMs) as Millis, callback),
+    report: () => undefined,
+  };
+}
+
 async function setUp(from: string) {
   steps.length = 0;
   const cluster = new Cluster("near", "far");
@@ -56,12 +76,7 @@ async function setUp(from: string) {
   });
   cluster.agree();
   await clock.pass(250);
-  const caller: ActorCaller = {
-    now: () => clock.now(),
-    start: (call) => cluster.node(from).actors.router.call(call),
-    after: (delayMs, callback) => void clock.at((clock.now() + delayMs) as Millis, callback),
-    report: () => undefined,
-  };
+  const caller = callerOf(cluster, from);
   const soon = async <Value>(promise: Promise<Value>) => {
     promise.catch(() => undefined);
     await clock.pass(50);
@@ -127,6 +142,59 @@ describe.each(["near", "far"])("for a caller on the node %s", (from) => {
     store.tables.erase({ type: "room", key: "k", token: 1 });
     await expect(soon(room.say(2))).rejects.toMatchObject({ short: "state_conflict" });
     expect(seen).toEqual([1, "actor_moved"]);
+  });
+
+  it("a generator that waits for an event is told when its reader has gone", async () => {
+    const { clock, numbers } = await setUp(from);
+    const stop = new AbortController();
+    const seen = collect(numbers[withOptions]({ signal: stop.signal }).events());
+    await clock.pass(50);
+    stop.abort();
+    await clock.pass(50);
+    expect([seen, steps]).toEqual([["canceled"], ["closed"]]);
+  });
+
+  it("a subscriber is told when another activation has saved a line", async () => {
+    const { clock, store, soon, room } = await setUp(from);
+    const seen = collect(room.watch());
+    await soon(room.say(1));
+    const twin = new HostFixture([Room], { clock, store });
+    await soon(twin.call("room", "k", "say", 2));
+    await clock.pass(4_000);
+    expect(seen).toEqual([1, "actor_moved"]);
+  });
+
+  it("a subscriber is told when its host cannot ask the store for ten seconds", async () => {
+    const { clock, store, room } = await setUp(from);
+    const seen = collect(room.watch());
+    await clock.pass(50);
+    store.request = () => undefined;
+    await clock.pass(8_000);
+    expect(seen).toEqual([]);
+    await clock.pass(5_000);
+    expect(seen).toEqual(["actor_moved"]);
+  });
+
+  it("a stream goes where calls go while two versions run", async () => {
+    const cluster = new Cluster("near", "far");
+    const { clock } = cluster;
+    const store = new MemoryStore({ clock, later: queueMicrotask });
+    const durable = { store, defer: <Value>() => Promise.withResolvers<Value>() };
+    const durability = { ...Room.durability, version: 2, migrate: (old: unknown) => old };
+    const caller = callerOf(cluster, from);
+    const rooms = [..."abcdefgh"].map((key) => referenceTo(caller, Room, key) as Ref<typeof Room>);
+    const say = (line: number) =>
+      Promise.all([...rooms.map((room) => room.say(line)), clock.pass(600)]);
+    cluster.node("near").actors.host([{ ...Room, durability }], "near", "", { durable });
+    cluster.agree();
+    await say(1);
+    cluster.node("far").actors.host([Room], "far", "", { durable });
+    cluster.agree();
+    await clock.pass(31_000);
+    const seen = rooms.map((room) => collect(room.watch()));
+    await clock.pass(600);
+    await say(2);
+    expect(seen).toEqual(rooms.map(() => [1, 2]));
   });
 
   it("a subscriber that falls behind is told so", async () => {

@@ -1,0 +1,223 @@
+/**
+ * The objects behind `ctx.state`. Code of a failed turn may still run, and hold references to them.
+ * So a rollback leaves that turn the objects that it has reached, and goes on with copies. Objects
+ * that it has not reached keep their identity, because earlier turns may hold them.
+ */
+import { decodeCopy, encodeValue, isPlainObject } from "../values.ts";
+import type { Attempt } from "./attempt.ts";
+import { Facade, type Fields, facadeOf, type Resolve, setField } from "./facade.ts";
+
+export class LiveState {
+  #value: unknown;
+  readonly #failedAttempt: () => Attempt | undefined;
+  /** The outermost objects in use. There are none unless the factory has read the state, or a turn has failed. */
+  #facades: Facade[] = [];
+  /** The one that the program is known to keep between turns. `ctx.state` returns it. */
+  #kept: Facade | undefined;
+  /** Until then, turns get this one, which a failed turn takes with it: no facade can refuse `delete`. */
+  #disposable: Facade | undefined;
+  /** What the running turn has reached: the whole state, or single fields through a facade. */
+  #isReached = false;
+  #reachedFields: Set<string> | undefined;
+  /** Fields that the factory has reached, so that methods may use them without `ctx.state`. */
+  #factoryFields: ReadonlySet<string> | undefined;
+  #isStarting = true;
+  #hasFailed = false;
+
+  /** `failedAttempt` returns the turn to which the running code belongs, if that has failed. */
+  constructor(value: unknown, failedAttempt: () => Attempt | undefined) {
+    this.#value = value;
+    this.#failedAttempt = failedAttempt;
+  }
+
+  /** The state as plain data, for the runtime. */
+  get value(): unknown {
+    this.#synchronize();
+    return this.#value;
+  }
+
+  /** `ctx.state`. */
+  get(): unknown {
+    const failed = this.#failedAttempt();
+    if (failed !== undefined) return failed.remains;
+    const value = this.#value;
+    if (this.#kept !== undefined) {
+      if (this.#disposable !== undefined) this.#synchronize();
+      return this.#kept.object;
+    }
+    if ((this.#isStarting || this.#facades.length > 0) && mayBeFacade(value)) {
+      if (this.#disposable === undefined) {
+        this.#disposable = new Facade({}, value, this.#resolve);
+        this.#facades.push(this.#disposable);
+      }
+      return this.#disposable.object;
+    }
+    this.#isReached ||= !this.#isStarting;
+    return value;
+  }
+
+  /** `ctx.state = value`. */
+  set(value: unknown): void {
+    const failed = this.#failedAttempt();
+    if (failed !== undefined) {
+      failed.refuse("changed its state");
+      return;
+    }
+    if (facadeOf(value) !== undefined) return;
+    if (value !== this.value) this.#leave(value);
+    this.#isReached = true;
+  }
+
+  /** Takes other contents, and keeps the outermost object if it can. */
+  replace(next: unknown): void {
+    const former = this.value;
+    if (mayBeFacade(former) && isPlainObject(next)) refill(former, next);
+    else if (next !== former) this.#leave(next);
+    this.#list();
+  }
+
+  /** Adds a field to a state that is a plain object. */
+  add(name: string, value: unknown): void {
+    setField(this.value as Fields, name, value);
+    this.#list();
+  }
+
+  onTurn(): void {
+    if (this.#kept !== undefined) this.#dispose();
+    this.#isReached = false;
+    this.#reachedFields = undefined;
+  }
+
+  onStarted(): void {
+    this.#isStarting = false;
+    this.#disposable = undefined;
+    this.#factoryFields = this.#reachedFields;
+  }
+
+  /** Goes on with `kept`, a copy of the last good state. Returns what the failed turn is left with. */
+  rollBack(kept: unknown): unknown {
+    const former = this.value;
+    this.#hasFailed = true;
+    this.#dispose();
+    if (mayBeFacade(former) && isPlainObject(kept)) {
+      const remains = { ...former };
+      for (const name of this.#isReached ? [] : Object.keys(kept)) {
+        const copy = kept[name];
+        if (this.#reachedFields?.has(name) || !restore(former[name], copy)) continue;
+        setField(kept, name, former[name]);
+        setField(remains, name, copyOf(copy));
+      }
+      this.#value = kept;
+      new Facade(former, kept, this.#resolve);
+      this.#list();
+      return remains;
+    }
+    if (!this.#isReached && restore(former, kept)) return copyOf(kept);
+    this.#leave(kept);
+    return former;
+  }
+
+  /**
+   * Undoes changes between turns that may be those of a failed turn, because nothing tells who has
+   * made them. Returns whether there were any.
+   */
+  undoDoubtfulChanges(kept: () => unknown): boolean {
+    if (!this.#hasFailed || this.#facades.length === 0) return false;
+    const fields = this.#value as Fields;
+    let hasUndone = this.#facades.some(({ hasDeletions }) => hasDeletions);
+    this.#list();
+    if (this.#factoryFields === undefined) return hasUndone;
+    const good = kept() as Fields;
+    for (const name of this.#factoryFields) {
+      if (typeof good[name] !== "object" || isEqual(fields[name], good[name])) continue;
+      if (!restore(fields[name], good[name])) setField(fields, name, good[name]);
+      hasUndone = true;
+    }
+    return hasUndone;
+  }
+
+  readonly #resolve: Resolve = (facade, name) => {
+    const failed = this.#failedAttempt();
+    if (failed !== undefined) return asFields(failed.remains);
+    const fields = asFields(this.#value);
+    if (fields === this.#value && facade !== this.#disposable) this.#onKeptUse(facade, fields);
+    // What is deleted from one facade must be gone from the others.
+    if (this.#kept !== undefined && this.#disposable !== undefined) this.#synchronize();
+    this.#reachedFields ??= new Set();
+    this.#reachedFields.add(name);
+    return fields;
+  };
+
+  #onKeptUse(facade: Facade, fields: Fields): void {
+    this.#kept ??= facade;
+    if (this.#facades.includes(facade)) return;
+    this.#facades.push(facade);
+    facade.list(fields);
+  }
+
+  #dispose(): void {
+    if (this.#disposable === undefined) return;
+    this.#facades = this.#facades.filter((facade) => facade !== this.#disposable);
+    this.#disposable = undefined;
+  }
+
+  #synchronize(): void {
+    for (const facade of this.#facades) facade.collect(this.#value as Fields);
+    this.#list();
+  }
+
+  #list(): void {
+    for (const facade of this.#facades) facade.list(this.#value as Fields);
+  }
+
+  #leave(next: unknown): void {
+    for (const facade of this.#facades.splice(0)) facade.release(this.#value as Fields);
+    this.#kept = this.#disposable = undefined;
+    this.#value = next;
+  }
+}
+
+function mayBeFacade(value: unknown): value is Fields {
+  return isPlainObject(value) && Object.isExtensible(value);
+}
+
+function asFields(value: unknown): Fields {
+  return isPlainObject(value) ? value : {};
+}
+
+function copyOf(value: unknown): unknown {
+  return decodeCopy(encodeValue(value, true));
+}
+
+function isEqual(value: unknown, good: unknown): boolean {
+  try {
+    return Buffer.compare(encodeValue(value, true), encodeValue(good, true)) === 0;
+  } catch {
+    return false;
+  }
+}
+
+/** Gives `object` the contents of `good`. Returns false if it cannot take them. */
+function restore(object: unknown, good: unknown): boolean {
+  if (typeof object !== "object" || object === null || !Object.isExtensible(object)) return false;
+  if (isEqual(object, good)) return true;
+  if (isPlainObject(object) && isPlainObject(good)) refill(object, good);
+  else if (Array.isArray(object) && Array.isArray(good)) {
+    object.length = 0;
+    for (const item of good) object.push(item);
+  } else if (object instanceof Map && good instanceof Map) {
+    object.clear();
+    for (const [key, value] of good) object.set(key, value);
+  } else if (object instanceof Set && good instanceof Set) {
+    object.clear();
+    for (const item of good) object.add(item);
+  } else return false;
+  return true;
+}
+
+function refill(fields: Fields, next: Fields): void {
+  if (fields === next) return;
+  for (const name of Reflect.ownKeys(fields)) Reflect.deleteProperty(fields, name);
+  Reflect.setPrototypeOf(fields, Object.prototype);
+  for (const name of Object.keys(next)) setField(fields, name, next[name]);
+}
