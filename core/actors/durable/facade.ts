@@ -6,8 +6,12 @@
 
 export type Fields = Record<string, unknown>;
 
-/** Returns the object in which the running code reads or writes the field. */
-export type Resolve = (facade: Facade, name: string) => Fields;
+export interface Backing {
+  /** Returns the object in which the running code reads or writes the field. */
+  resolve(facade: Facade, name: string): Fields;
+  /** The state has a new field, which all its facades must list. */
+  onAdded(name: string): void;
+}
 
 const INSPECT = Symbol.for("nodejs.util.inspect.custom");
 
@@ -24,16 +28,16 @@ export function setField(fields: object, name: string, value: unknown): void {
 
 export class Facade {
   readonly object: Fields;
-  readonly #resolve: Resolve;
+  readonly #backing: Backing;
   readonly #listed = new Set<string>();
   /** The fields that were listed last. */
   #fields: Fields;
 
   /** From now on, `object` holds no data of its own. */
-  constructor(object: Fields, fields: Fields, resolve: Resolve) {
+  constructor(object: Fields, fields: Fields, backing: Backing) {
     this.object = object;
     this.#fields = fields;
-    this.#resolve = resolve;
+    this.#backing = backing;
     facades.set(object, this);
     Object.setPrototypeOf(object, this.#forMissingFields());
     this.list(fields);
@@ -48,7 +52,7 @@ export class Facade {
     if (isCurrent && this.#listed.size === names.length) return;
     for (const name of own) Reflect.deleteProperty(this.object, name);
     this.#listed.clear();
-    for (const name of names) this.#add(name);
+    for (const name of names) this.add(name);
   }
 
   /** Whether a field has been deleted from the object. */
@@ -64,7 +68,7 @@ export class Facade {
     for (const name of Object.keys(this.object)) {
       if (this.#listed.has(name)) continue;
       setField(fields, name, this.object[name]);
-      this.#add(name);
+      this.add(name);
     }
   }
 
@@ -75,13 +79,13 @@ export class Facade {
     for (const name of Object.keys(fields)) setField(this.object, name, fields[name]);
   }
 
-  #add(name: string): void {
+  add(name: string): void {
     this.#listed.add(name);
     Reflect.defineProperty(this.object, name, {
       enumerable: true,
       configurable: true,
-      get: () => this.#resolve(this, name)[name],
-      set: (value: unknown) => setField(this.#resolve(this, name), name, value),
+      get: () => this.#backing.resolve(this, name)[name],
+      set: (value: unknown) => setField(this.#backing.resolve(this, name), name, value),
     });
   }
 
@@ -91,7 +95,7 @@ export class Facade {
       get: (base, name, receiver) => {
         if (name === INSPECT) return () => ({ ...this.object });
         if (typeof name === "symbol" || name in base) return Reflect.get(base, name, receiver);
-        const fields = this.#resolve(this, name);
+        const fields = this.#backing.resolve(this, name);
         const isDeleted = fields === this.#fields && this.#listed.has(name);
         return isDeleted && !Object.hasOwn(this.object, name) ? undefined : fields[name];
       },
@@ -99,11 +103,11 @@ export class Facade {
         if (typeof name === "symbol" || name === "__proto__" || receiver !== this.object) {
           return Reflect.set(base, name, value, receiver);
         }
-        const fields = this.#resolve(this, name);
+        const fields = this.#backing.resolve(this, name);
         // A field that is deleted and set again moves to the end.
         if (!Object.hasOwn(this.object, name)) Reflect.deleteProperty(fields, name);
         setField(fields, name, value);
-        if (fields === this.#fields) this.#add(name);
+        if (fields === this.#fields) this.#backing.onAdded(name);
         return true;
       },
     });

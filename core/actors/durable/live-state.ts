@@ -5,10 +5,25 @@
  */
 import { decodeCopy, encodeValue, isPlainObject } from "../values.ts";
 import type { Attempt } from "./attempt.ts";
-import { Facade, type Fields, facadeOf, type Resolve, setField } from "./facade.ts";
+import { type Backing, Facade, type Fields, facadeOf, setField } from "./facade.ts";
 
-export class LiveState {
+/** What is known about the code of an actor type. */
+interface Habits {
+  /** Its methods use a reference to the state that the factory has taken. */
+  keepsState: boolean;
+}
+
+const allHabits = new WeakMap<object, Habits>();
+
+export function habitsOf(type: object): Habits {
+  const habits = allHabits.get(type) ?? { keepsState: false };
+  allHabits.set(type, habits);
+  return habits;
+}
+
+export class LiveState implements Backing {
   #value: unknown;
+  readonly #habits: Habits;
   readonly #failedAttempt: () => Attempt | undefined;
   /** The outermost objects in use. There are none unless the factory has read the state, or a turn has failed. */
   #facades: Facade[] = [];
@@ -25,8 +40,9 @@ export class LiveState {
   #hasFailed = false;
 
   /** `failedAttempt` returns the turn to which the running code belongs, if that has failed. */
-  constructor(value: unknown, failedAttempt: () => Attempt | undefined) {
+  constructor(value: unknown, habits: Habits, failedAttempt: () => Attempt | undefined) {
     this.#value = value;
+    this.#habits = habits;
     this.#failedAttempt = failedAttempt;
   }
 
@@ -47,7 +63,7 @@ export class LiveState {
     }
     if ((this.#isStarting || this.#facades.length > 0) && mayBeFacade(value)) {
       if (this.#disposable === undefined) {
-        this.#disposable = new Facade({}, value, this.#resolve);
+        this.#disposable = new Facade({}, value, this);
         this.#facades.push(this.#disposable);
       }
       return this.#disposable.object;
@@ -90,6 +106,7 @@ export class LiveState {
 
   onStarted(): void {
     this.#isStarting = false;
+    if (this.#habits.keepsState) this.#kept = this.#disposable;
     this.#disposable = undefined;
     this.#factoryFields = this.#reachedFields;
   }
@@ -108,7 +125,7 @@ export class LiveState {
         setField(remains, name, copyOf(copy));
       }
       this.#value = kept;
-      new Facade(former, kept, this.#resolve);
+      new Facade(former, kept, this);
       this.#list();
       return remains;
     }
@@ -136,7 +153,7 @@ export class LiveState {
     return hasUndone;
   }
 
-  readonly #resolve: Resolve = (facade, name) => {
+  resolve(facade: Facade, name: string): Fields {
     const failed = this.#failedAttempt();
     if (failed !== undefined) return asFields(failed.remains);
     const fields = asFields(this.#value);
@@ -146,11 +163,18 @@ export class LiveState {
     this.#reachedFields ??= new Set();
     this.#reachedFields.add(name);
     return fields;
-  };
+  }
+
+  onAdded(name: string): void {
+    for (const facade of this.#facades) facade.add(name);
+  }
 
   #onKeptUse(facade: Facade, fields: Fields): void {
     this.#kept ??= facade;
-    if (this.#facades.includes(facade)) return;
+    if (this.#facades.includes(facade)) {
+      this.#habits.keepsState = true;
+      return;
+    }
     this.#facades.push(facade);
     facade.list(fields);
   }

@@ -17,7 +17,7 @@ import { decodeCopy, encodeValue, isPlainObject } from "../values.ts";
 import type { Durability } from "./api.ts";
 import type { Attempts } from "./attempt.ts";
 import { STATE_BYTES_MAX, TURN_BYTES_MAX, TURN_EFFECTS_MAX } from "./limits.ts";
-import { LiveState } from "./live-state.ts";
+import { habitsOf, LiveState } from "./live-state.ts";
 import { isConstant, stateOf } from "./loaded-state.ts";
 import { normalize } from "./normalize.ts";
 
@@ -76,7 +76,11 @@ export class Transaction {
     const state = stateOf(actor, durability, stored, initial);
     this.#storedBytes = this.#keptBytes = new Uint8Array(this.#encode(state));
     // A copy, because state() may return objects that all keys share.
-    this.state = new LiveState(decodeCopy(this.#storedBytes), attempts.failed);
+    this.state = new LiveState(
+      decodeCopy(this.#storedBytes),
+      habitsOf(durability),
+      attempts.failed,
+    );
     if (this.#isBlank && !isConstant(durability, this.#keptBytes)) {
       const what = `state() of ${actor.type} returns different values, so each actor is stored at once`;
       warn("state()", `${what}; set times and random ids in a method`);
