@@ -12,6 +12,7 @@ import { Fleet } from "../../integration/fleet.ts";
 import { isMissing } from "../../programs/programs.ts";
 import { startPgBouncer } from "../pgbouncer.ts";
 import { freePort, PostgresServer } from "../postgres-server.ts";
+import { ServerAddress } from "../server-address.ts";
 import { PATIENTLY } from "./hosts.ts";
 
 const BRIEFLY = { timeoutMs: 700 };
@@ -125,18 +126,21 @@ describe.skipIf(isMissing("postgres", "pgbouncer"))("a commit that the standby l
   const terminate = () => primary.interruptWaits("pg_terminate_backend");
 
   it.for([
-    ["its wait is canceled", "directly", cancel],
     ["its process is terminated", "directly", terminate],
-    ["the primary restarts", "directly", restart],
+    ["the primary restarts", "as a role that may not emit messages", restart],
+    ["its connection is lost first", "through a load balancer", cancel],
     ["its wait is canceled", "through PgBouncer", cancel],
     ["its wait is canceled", "through a pool with timeouts and without warnings", cancel],
-    ["its wait is canceled", "as a role that may not emit messages", cancel],
   ] as const)("is in no answer of any host if %s (%s)", async ([, way, fault]) => {
     seen = [];
     await using resources = new AsyncDisposableStack();
     const url = await primary.database();
     let store: string | pg.Pool = url;
-    if (way === "through PgBouncer") {
+    let address: ServerAddress | undefined;
+    if (way === "through a load balancer") {
+      address = resources.use(await ServerAddress.of(primary));
+      store = address.url(url.split("/").at(-1));
+    } else if (way === "through PgBouncer") {
       const port = await freePort();
       startPgBouncer(resources.use(new Fleet()).directory, port, primary);
       const pooled = url.replace(`${primary.port}`, `${port}`);
@@ -170,7 +174,10 @@ describe.skipIf(isMissing("postgres", "pgbouncer"))("a commit that the standby l
     })().catch(() => undefined);
     {
       await using _ = await withoutStandby();
-      await commitUnsafely(writer, url, fault);
+      await commitUnsafely(writer, url, () => {
+        address?.pointAt(primary);
+        return fault();
+      });
       const stale = counterOf(active, BRIEFLY);
       const ask = async () => {
         // This activation has the earlier state, and goes to the store only for entries.
