@@ -45,7 +45,7 @@ export const RULES = [
   ...["actor_store", "store_mismatch", "stuck_actor", "late_messages", "failing_messages"],
   ...["silent_node", "dead_node", "suspect_node", "unreachable_node", "views_differ"],
   ...["certificate", "starved_node", "unready_node", "revoked_node"],
-  ...["no_issuer", "renewal", "forging_node"],
+  ...["no_issuer", "renewal", "forging_node", "partial_revocations", "gateway_certificate"],
   ...["uncaptured", "platform"],
 ] as const;
 export type Rule = (typeof RULES)[number];

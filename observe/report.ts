@@ -88,7 +88,11 @@ export interface TrustCondition {
   readonly issuers: number;
   /** Members that it has muted recently, and how many bad signatures they have sent. */
   readonly forgers: readonly { readonly agent: string; readonly count: number }[];
+  /** Members whose release does not enforce all revocations. Absent from reports of earlier releases. */
+  readonly olderAgents?: readonly string[];
 }
+
+export const OLDER_AGENTS_MAX = 50;
 
 /** A finding that an agent makes about its platform, or about a pod or a container whose calls it does not take. */
 export interface Concern {
@@ -329,6 +333,7 @@ const readReport = row<AgentReport>({
       problem: or(text, ""),
       issuers: count,
       forgers: or(listOf(waiting, ROWS_MAX), []),
+      olderAgents: or(listOf(text, OLDER_AGENTS_MAX), []),
     }),
   ),
   doubts: or(listOf(doubt, ROWS_MAX), []),

@@ -1,4 +1,4 @@
-/** Certificates that are not being renewed, and members that send bad signatures. */
+/** Certificates that are not being renewed, revocations that not all enforce, and members that send bad signatures. */
 import type { Finding } from "./contract.ts";
 import type { Facts, FindingsOf, Validity } from "./facts.ts";
 import { formatDuration, listNames, plural } from "./format.ts";
@@ -10,11 +10,17 @@ export const trustFindings: FindingsOf = (facts) => {
   );
   const outage = noIssuer(reports, facts);
   const failing = reports.flatMap((report) => unrenewed(report, outage !== undefined, facts) ?? []);
-  return [...(outage ? [outage] : []), ...failing, ...forging(reports, facts)];
+  return [
+    ...(outage ? [outage] : []),
+    ...failing,
+    ...unenforced(reports, facts),
+    ...forging(reports, facts),
+  ];
 };
 
 type Report = TrustCondition & { readonly name: string };
 
+const NAMED_MAX = 20;
 /** Three hours of a certificate that lasts a day. */
 const URGENT_SHARE = 1 / 8;
 
@@ -67,6 +73,26 @@ function unrenewed(
     reason: `It says: ${problem}.`,
     remedy: `On ${name}: grapevine status. It keeps trying`,
   };
+}
+
+function unenforced(reports: readonly Report[], { at }: Facts): Finding[] {
+  const names = [...new Set(reports.flatMap(({ olderAgents = [] }) => olderAgents))].sort();
+  if (names.length === 0) return [];
+  return [
+    {
+      id: "partial_revocations",
+      rule: "partial_revocations",
+      node: null,
+      service: null,
+      level: "critical",
+      since: at,
+      title: `${listNames(names)} ${names.length === 1 ? "accepts" : "accept"} revoked certificates`,
+      brief: "revocations not enforced",
+      reason: `An earlier release runs on ${listNames(names, NAMED_MAX)}. It replaces its revocations with each newer list, and the newest one is incomplete, perhaps because the authority was restored from a backup.`,
+      remedy:
+        "Upgrade them, or sign a complete list: grapevine identity export --all -o fleet.crt, then grapevine ca revoke --from fleet.crt, then grapevine revoke",
+    },
+  ];
 }
 
 /** The finding names its witnesses, because a member that lies could accuse another. */

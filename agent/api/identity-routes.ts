@@ -18,7 +18,8 @@ export const IDENTITY_ROUTES: readonly Route[] = [
 function exportCertificates({ node, query }: ApiCall): Reply {
   const file = node.identity.export(query.oneOf("of", ["self", "all"], "self") === "all");
   const [histories, certificates] = [file.histories.map(toBase64), file.certificates.map(toBase64)];
-  return { status: 200, body: { ...file, histories, certificates } };
+  const revocations = file.revocations?.map(toBase64);
+  return { status: 200, body: { ...file, histories, certificates, revocations } };
 }
 
 async function install({ node, body }: ApiCall): Promise<Reply> {

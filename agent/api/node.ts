@@ -18,6 +18,7 @@ import type { Report } from "../audit/report.ts";
 import type { UsageQuestion } from "../audit/usage-search.ts";
 import type { CaptureReport } from "../capture/wanted.ts";
 import type { IdentityAdministration, TrustStatus } from "../identity/administration.ts";
+import type { RevocationEffect } from "../identity/revocation-effects.ts";
 import type { WorkloadAccounts } from "../identity/workloads.ts";
 import type { Forward } from "../listeners/service-listener.ts";
 import type { CallerSearch } from "../observe/caller-search.ts";
@@ -145,11 +146,8 @@ export interface LocalNode {
    * restart.
    */
   reload(): Promise<{ readonly changed: readonly string[]; readonly ignored: readonly string[] }>;
-  /**
-   * Accepts a signed list of revoked certificates; resolves with false if this agent already has it or a newer one.
-   * Rejects with `forbidden`.
-   */
-  revoke(list: Uint8Array): Promise<boolean>;
+  /** Accepts a signed list of revoked certificates. Rejects with `forbidden`. */
+  revoke(list: Uint8Array): Promise<RevocationEffect>;
   /** Forgets a dead or left member, by name or id; throws `not_found` or `conflict`. */
   forget(member: string): Promise<{ readonly id: NodeId; readonly name: string }>;
 

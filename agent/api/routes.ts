@@ -122,7 +122,7 @@ async function revoke({ node, body }: ApiCall): Promise<Reply> {
   const fields = readBodyFields(body, ["list"], true);
   const list = fields.text("list", REVOCATION_BYTES_MAX) ?? "";
   throwProblems(fields);
-  return { status: 200, body: { isNew: await node.revoke(Buffer.from(list, "base64")) } };
+  return { status: 200, body: await node.revoke(Buffer.from(list, "base64")) };
 }
 
 async function register({ node, params, body }: ApiCall): Promise<Reply> {

@@ -5,12 +5,13 @@ import type { Millis } from "../../core/types.ts";
 import { knownMeshOf, type Save } from "../../membership/trust/contract.ts";
 import { Forgers } from "../../membership/trust/forgers.ts";
 import { noticeOf, TrustLoop } from "../../membership/trust/trust-loop.ts";
-import type { TrustCondition } from "../../observe/report.ts";
+import { OLDER_AGENTS_MAX, type TrustCondition } from "../../observe/report.ts";
 import { systemRandom } from "../../transport/entropy.ts";
 import { KeyVerifier } from "../../transport/identity/signing.ts";
 import type { AuditDetails } from "../audit/entry.ts";
 import { IdentityAdministration } from "../identity/administration.ts";
 import { exchangeOf, proverOf } from "../identity/enrol.ts";
+import { findOlderAgents } from "../identity/revocation-effects.ts";
 import { findFixedChange } from "../identity/trust.ts";
 import { trustData } from "../threads/thread-trust.ts";
 import type { AgentParts } from "./parts.ts";
@@ -65,7 +66,10 @@ export function openCertificates(parts: AgentParts, isInformed: () => boolean): 
   });
   node.control.setTrust(noticeOf(credentials));
   planes.control.intercept((listener) => loop.intercept(listener));
-  parts.watch.trustCondition = () => trustCondition(loop, forgers, clock.now());
+  parts.watch.trustCondition = () => ({
+    ...trustCondition(loop, forgers, clock.now()),
+    olderAgents: findOlderAgents(mesh, credentials, clock.wall()).slice(0, OLDER_AGENTS_MAX),
+  });
   const policies = () => node.policies.store.objects();
   const sources = { loop, credentials, mesh, signer, policies, isDevelopment: identity.dev };
   return { loop, administration: new IdentityAdministration(sources) };

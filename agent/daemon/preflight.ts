@@ -22,7 +22,8 @@ import { refuseIfServed } from "../api/socket-file.ts";
 import { checkParentPrivileges } from "../capture/privileges.ts";
 import { findUser } from "../capture/user.ts";
 import { type AgentConfig, type ListenAddress, needsParent } from "../config/config.ts";
-import { checkInvite } from "../identity/enrol.ts";
+import { checkInvite, tryEnrolment } from "../identity/enrol.ts";
+import { HostIdentity } from "../identity/host-identity.ts";
 import { establishTrust, openHost, type Trust } from "../identity/trust.ts";
 import { listenAt } from "../listeners/listen.ts";
 import { socketUnitAddress, unsharable } from "../systemd.ts";
@@ -67,11 +68,10 @@ export async function checkBeforeStart(
   if (inherited !== undefined) await noting(() => compareProxy(config, inherited));
   await checkPorts(config, inherited === undefined ? held : [...held, inherited], noting);
   const trust = await noted(noting, () => withoutTraces(config));
-  if (trust === "not enrolled") {
-    return {
-      problems,
-      warnings: ["this host has no valid certificate, and will enrol with its invite"],
-    };
+  if (trust instanceof HostIdentity) {
+    const warnings: string[] = [];
+    await noting(async () => warnings.push(await tryEnrolment(config, trust)));
+    return { problems, warnings };
   }
   for (const { namespace, name } of config.services) {
     await noting(() => trust?.refuseUncertified(namespace, name));
@@ -96,13 +96,13 @@ async function noted<Value>(noting: Noting, work: () => Value): Promise<Value | 
 
 /**
  * Creating a development identity writes to the data directory and claims a name: uses a temporary
- * one.
+ * one. Returns the host itself if it has yet to enrol.
  */
-function withoutTraces(config: AgentConfig): Trust | "not enrolled" {
+function withoutTraces(config: AgentConfig): Trust | HostIdentity {
   const host = openHost(config, true);
   if (host !== undefined) {
     const isValid = host.credentials.isValid(Date.now() as WallMillis);
-    return !isValid && checkInvite(config, host) ? "not enrolled" : establishTrust(config, host);
+    return !isValid && checkInvite(config, host) ? host : establishTrust(config, host);
   }
   const dataDir = mkdtempSync(join(tmpdir(), "grapevine-check-"));
   try {

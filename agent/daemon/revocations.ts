@@ -2,20 +2,40 @@
 
 import { GrapevineError } from "../../core/errors.ts";
 import { isRevokedAt, readKeptCertificate } from "../../core/trust/certificate.ts";
+import { readRevocations } from "../../core/trust/revocations.ts";
+import { knownMeshOf } from "../../membership/trust/contract.ts";
+import {
+  countRevocations,
+  effectOf,
+  type RevocationEffect,
+} from "../identity/revocation-effects.ts";
 import type { Trust } from "../identity/trust.ts";
 import { Retry } from "../retry.ts";
 import type { AgentParts, EarlyParts } from "./parts.ts";
 
-/** Resolves with false if the list is not newer than the one in force. Rejects with `forbidden` or `storage_failed`. */
-export async function revoke(parts: AgentParts, list: Uint8Array): Promise<boolean> {
-  const verdict = parts.node.control.revoke(list);
-  // Operators rely on a revocation, so a full disk is an error here.
-  if (typeof verdict === "boolean") {
-    // Also if it is known already: storing it may have failed before.
-    await keep(parts);
-    return verdict;
+/** Rejects with `forbidden` or `storage_failed`. */
+export async function revoke(parts: AgentParts, bytes: Uint8Array): Promise<RevocationEffect> {
+  const { node, trust, clock } = parts;
+  const list = readRevocations(bytes);
+  const before = trust.revocations.entries(list?.authority);
+  const verdict = node.control.revoke(bytes);
+  if (typeof verdict === "string" || list === undefined) {
+    throw new GrapevineError(
+      "forbidden",
+      `the list of revoked certificates is refused: ${verdict}`,
+    );
   }
-  throw new GrapevineError("forbidden", `the list of revoked certificates is refused: ${verdict}`);
+  const effect = effectOf(
+    list,
+    before,
+    knownMeshOf(node, () => true),
+    trust.credentials,
+    clock.wall(),
+  );
+  // Operators rely on a revocation, so a full disk is an error here. Storing a known list may have
+  // failed before.
+  await keep(parts);
+  return { isNew: verdict, ...effect };
 }
 
 /** Closes the connections of revoked members, and stores the lists for the next start. */
@@ -23,7 +43,7 @@ export function enforceRevocations(parts: EarlyParts): void {
   const { trust, planes, log, events } = parts;
   planes.control.recheck();
   planes.links.recheck();
-  const count = [...trust.revocations.all()].reduce((sum, { entries }) => sum + entries.length, 0);
+  const count = countRevocations(trust.revocations.entries());
   log.root.warn(`the mesh no longer accepts ${count} revoked certificates`);
   events.publish("certificates.revoked", { detail: String(count) });
   keep(parts).catch((error: unknown) => {
@@ -40,5 +60,5 @@ export function isRevoked(bytes: Uint8Array | undefined, trust: Trust, wallMs: n
 }
 
 function keep({ state, trust }: EarlyParts): Promise<void> {
-  return state.putRevocations([...trust.revocations.all()].map(({ message }) => message));
+  return state.putRevocations(trust.revocations.all().map(({ message }) => message));
 }

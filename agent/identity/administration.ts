@@ -110,7 +110,14 @@ export class IdentityAdministration {
       const isIssuer = trust?.issuer !== undefined && readDelivery(trust.issuer)?.owner === owner;
       return isIssuer ? [certificate, trust.issuer as Uint8Array] : [certificate];
     });
-    return { trustDomain, roots: roots.current, histories: roots.histories(), certificates };
+    const revocations = credentials.revocations.all().map(({ message }) => message);
+    return {
+      trustDomain,
+      roots: roots.current,
+      histories: roots.histories(),
+      certificates,
+      revocations,
+    };
   }
 
   /** Resolves once the live members use what is for them, or after a while. Throws `conflict` or `storage_failed`. */

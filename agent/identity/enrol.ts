@@ -78,18 +78,7 @@ export async function enrol(
   if (credentials.isValid(Date.now() as WallMillis)) return;
   const { own } = credentials;
   const dueAt = performance.now() + timeoutMs;
-  const options = {
-    credentials,
-    clock: new SystemClock(),
-    signer: new KeySigner(host.seed),
-    exchange: exchangeOf(),
-    meshName: meshOf(config, credentials.trustDomain),
-    addresses: [...host.seeds, ...config.join, ...peers],
-    wish: {
-      name: config.nameGiven ? config.name : (own?.name ?? config.name),
-      isNameRequired: config.nameGiven,
-    },
-  };
+  const options = applicationOf(config, host, peers);
   const attempt = (prover: Prover | undefined) =>
     new Promise<Refusal | undefined>((resolve) =>
       obtainCertificate({ ...options, prover }, resolve),
@@ -116,6 +105,41 @@ export async function enrol(
   host.save();
   const { name, notAfter } = credentials.own ?? { notAfter: 0 };
   logger.info(`obtained a certificate for ${name}, valid until ${formatUtc(notAfter)}`);
+}
+
+/**
+ * Asks the issuers whether they would enrol the host, without using up its invite. Returns what the operator
+ * should know, and throws `certificate_rejected` where enrol would.
+ */
+export async function tryEnrolment(config: AgentConfig, host: HostIdentity): Promise<string> {
+  const options = { ...applicationOf(config, host, []), prover: proverOf(host), isTrial: true };
+  const refusal = await new Promise<Refusal | undefined>((resolve) =>
+    obtainCertificate(options, resolve),
+  );
+  if (refusal === undefined)
+    return "this host has no valid certificate, but the mesh holds one for it";
+  const { code, reason } = refusal;
+  if (code === "invalid" || code === "declined") throw refused(reason);
+  const plan = "this host has no valid certificate, and will enrol with its invite";
+  if (code === "trial") return plan;
+  if (code === "taken") return `${plan} only once its name is free: ${reason}`;
+  return `${plan}; no issuer has confirmed that the invite is unused and not revoked: ${reason}`;
+}
+
+function applicationOf(config: AgentConfig, host: HostIdentity, peers: readonly string[]) {
+  const { credentials } = host;
+  return {
+    credentials,
+    clock: new SystemClock(),
+    signer: new KeySigner(host.seed),
+    exchange: exchangeOf(),
+    meshName: meshOf(config, credentials.trustDomain),
+    addresses: [...host.seeds, ...config.join, ...peers],
+    wish: {
+      name: config.nameGiven ? config.name : (credentials.own?.name ?? config.name),
+      isNameRequired: config.nameGiven,
+    },
+  };
 }
 
 function refused(reason: string): GrapevineError {

@@ -59,6 +59,8 @@ export interface TrustData {
   readonly certificate: Uint8Array;
   readonly trustDomain: string;
   readonly roots: readonly NodeId[];
+  /** The first root of each present or former root's authority, if that has rotated. */
+  readonly founders: ReadonlyMap<NodeId, NodeId>;
   /** Signed lists of revoked certificates. */
   readonly revocations: readonly Uint8Array[];
 }

@@ -15,7 +15,10 @@ export class ThreadTrust {
   constructor(data: TrustData) {
     this.#data = data;
     const verifier = new KeyVerifier();
-    this.#revocations = new Revocations(() => ({ ...this.#data, verifier }));
+    this.#revocations = new Revocations(() => {
+      const { trustDomain, roots, founders } = this.#data;
+      return { trustDomain, roots: [...roots, ...founders.keys()], founders, verifier };
+    });
     this.check = peerCheck(certificateJudge(() => this.#data, this.#revocations, verifier));
     this.replace(data);
   }
@@ -29,14 +32,15 @@ export class ThreadTrust {
   replace(data: TrustData): boolean {
     const isNew = Buffer.compare(data.certificate, this.certificate) !== 0;
     this.#data = data;
-    for (const list of data.revocations) this.#revocations.take(list);
+    for (const list of data.revocations) this.#revocations.take(list, Date.now());
     return isNew;
   }
 }
 
 /** What a data thread needs of the agent's trust. */
-export function trustData({ identity, revocations }: Trust): TrustData {
+export function trustData({ identity, revocations, credentials }: Trust): TrustData {
   const { certificate, trustDomain, roots } = identity;
-  const lists = [...revocations.all()].map(({ message }) => message);
-  return { certificate, trustDomain, roots, revocations: lists };
+  const lists = revocations.all().map(({ message }) => message);
+  const { founders } = credentials.roots;
+  return { certificate, trustDomain, roots, founders, revocations: lists };
 }

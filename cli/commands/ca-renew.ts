@@ -10,6 +10,7 @@ import {
   ttlFlag,
   warn,
 } from "../authority.ts";
+import { catchUpWith } from "../catch-up.ts";
 import { type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile } from "../output-file.ts";
@@ -56,16 +57,15 @@ export const command: Command = {
     const { renewFleet } = await import("../../transport/identity/renew-fleet.ts");
     const path = outputFile("certificates", values.one("output") ?? "", terminal.folder);
     files.refuseOverwriting(path, "certificates");
-    const certificates =
-      given === undefined
-        ? []
-        : files.readCertificateFile(resolve(terminal.folder, given)).certificates;
+    const exported =
+      given === undefined ? undefined : files.readCertificateFile(resolve(terminal.folder, given));
     const dir = authorityDir(call);
     const passphrase = await knownPassphrase(terminal, dir);
+    if (exported !== undefined) await catchUpWith(call, dir, passphrase, exported);
     const { file, rows, missing } = renewFleet({
       dir,
       passphrase,
-      certificates,
+      certificates: exported?.certificates ?? [],
       names,
       ttlMs: readTtl(call),
     });

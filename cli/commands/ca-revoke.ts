@@ -1,6 +1,8 @@
 /** `grapevine ca revoke`: revokes certificates that have not expired. */
+import { resolve } from "node:path";
 import { authorityDir, CA_FLAG } from "../authority.ts";
-import { type Command, usageError } from "../command.ts";
+import { catchUpWith } from "../catch-up.ts";
+import { type Call, type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { knownPassphrase } from "../passphrase.ts";
 
@@ -25,31 +27,55 @@ export const command: Command = {
       kind: "switch",
       summary: "for an invite: also revoke the hosts that have enrolled with it",
     },
+    {
+      name: "from",
+      kind: "one",
+      placeholder: "FILE",
+      summary: "after a restore: first add what this file of `identity export --all` has",
+      complete: "file",
+    },
   ],
-  examples: ["grapevine ca revoke --ca ./ca --name web-17"],
+  examples: ["grapevine ca revoke --ca ./ca --name web-17", "grapevine ca revoke --from fleet.crt"],
   async run(call) {
     const { terminal, values } = call;
     const name = values.one("name");
     const serial = values.one("serial");
     const target = name !== undefined ? { name } : serial !== undefined ? { serial } : undefined;
-    if (target === undefined || (name !== undefined && serial !== undefined)) {
+    const from = values.one("from");
+    if ((target ?? from) === undefined || (name !== undefined && serial !== undefined)) {
       throw usageError("give either --name NAME or --serial SERIAL");
     }
     const dir = authorityDir(call);
     const { revokeCertificates } = await import("../../transport/identity/revoke.ts");
     const passphrase = await knownPassphrase(terminal, dir);
+    if (from !== undefined) {
+      const { readCertificateFile } = await import("../../transport/identity/certificate-file.ts");
+      await catchUpWith(call, dir, passphrase, readCertificateFile(resolve(terminal.folder, from)));
+    }
+    if (target === undefined) return await signAgain(call, dir, passphrase);
     const withHosts = values.has("with-hosts");
-    const { path, revoked, alsoRevoked } = revokeCertificates({
-      dir,
-      passphrase,
-      target,
-      withHosts,
-    });
+    const result = revokeCertificates({ dir, passphrase, target, withHosts });
+    const { path, revoked, alsoRevoked, isKnown } = result;
     const lines = revoked.map(
       ({ name: whose, serial: number }) => `revoked certificate ${number} of ${whose}\n`,
     );
     lines.push(...alsoRevoked.map((what) => `revoked ${what}\n`));
-    const next = `now give the list to any agent: grapevine revoke ${path}\n`;
-    return print(call, { path, revoked, alsoRevoked }, () => lines.join("") + next);
+    if (!isKnown) {
+      lines.push(`only the mesh knows whether a host is named ${name}; the next command says so\n`);
+    }
+    return print(call, result, () => lines.join("") + nextStep(path));
   },
 };
+
+/** The new list has the highest number, so that agents of earlier releases take it. */
+async function signAgain(call: Call, dir: string, passphrase: string | undefined): Promise<number> {
+  const { carryOverRevocations } = await import("../../transport/identity/revoke.ts");
+  const path = carryOverRevocations(dir, passphrase) ?? null;
+  return print(call, { path, revoked: [], alsoRevoked: [] }, () =>
+    path === null ? "nothing is revoked\n" : `signed a list of all revocations\n${nextStep(path)}`,
+  );
+}
+
+function nextStep(path: string): string {
+  return `now give the list to any agent: grapevine revoke ${path}\n`;
+}

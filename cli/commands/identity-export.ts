@@ -7,7 +7,10 @@ import { print } from "../output.ts";
 import { outputFile } from "../output-file.ts";
 
 type Exported = Pick<CertificateFile, "trustDomain" | "roots"> &
-  Record<"histories" | "certificates", readonly string[]>;
+  Record<"histories" | "certificates", readonly string[]> & {
+    /** Absent in answers of earlier releases. */
+    readonly revocations?: readonly string[];
+  };
 
 export const command: Command = {
   path: ["identity", "export"],
@@ -37,6 +40,7 @@ export const command: Command = {
       ...exported,
       histories: decoded(exported.histories),
       certificates,
+      revocations: decoded(exported.revocations ?? []),
     });
     const count = certificates.length;
     return print(

@@ -20,7 +20,7 @@ import {
   readIssuer,
 } from "./issuer.ts";
 import { isListOf, isServicePattern, type Right, type Rights } from "./patterns.ts";
-import { nameEntry, originEntry, type Revocations } from "./revocations.ts";
+import { keyEntry, nameEntry, originEntry, type Revocations } from "./revocations.ts";
 import { formatUtc } from "./utc.ts";
 
 /** The certificate is sent in the Noise handshake, before which a peer may send 32 KiB. */
@@ -71,6 +71,11 @@ export interface Certificate {
   readonly notAfter: number;
   /** Lower-case hex, unique per authority; revocation names it. */
   readonly serial: string;
+  /**
+   * Set if the authority has signed it although it knew of a revocation of the key: the time of that
+   * revocation. A restored copy of the authority does not know, and so cannot readmit the host.
+   */
+  readonly overrides?: number | undefined;
   /** Set if an issuer has signed it. */
   readonly delegation?: Delegation | undefined;
 }
@@ -116,8 +121,8 @@ export function isNewer(one: Dated, other: Dated): boolean {
 export type Dated = Pick<Certificate, "notBefore" | "delegation">;
 
 /**
- * Whether the certificate, its issuer, its name or its origin was revoked at that time. Issuers carry a
- * grant from an old root to a new one, so the lists of all trusted `roots` apply to what they sign.
+ * Whether the certificate, its key, its issuer, its name or its origin was revoked at that time. Issuers
+ * carry a grant from one authority to another, so the lists of all trusted `roots` apply to what they sign.
  */
 export function isRevokedAt(
   certificate: Certificate,
@@ -125,12 +130,18 @@ export function isRevokedAt(
   wall: number,
   roots: readonly NodeId[] = [],
 ): boolean {
-  const { serial, name, delegation } = certificate;
-  if (delegation === undefined) return revocations.has(certificate.authority, serial, wall);
+  const { authority, serial, peer, name, overrides = -1, delegation } = certificate;
+  if (delegation === undefined) {
+    return (
+      revocations.has(authority, serial, wall) ||
+      revocations.has(authority, keyEntry(peer), wall, overrides + 1)
+    );
+  }
   const origins = [delegation.origin, delegation.issuer.key, ...delegation.via];
   const isRevokedBy = (root: NodeId) =>
     revocations.has(root, delegation.issuer.serial, wall) ||
     origins.some((origin) => revocations.has(root, originEntry(origin), wall)) ||
+    revocations.has(root, keyEntry(peer), wall, delegation.grantedAt) ||
     revocations.has(root, nameEntry(name), wall, delegation.grantedAt);
   return isRevokedBy(rootOf(certificate)) || roots.some(isRevokedBy);
 }
@@ -204,7 +215,7 @@ export function readCertificate(bytes: Uint8Array): Certificate | undefined {
     isListOf(value, isServicePattern, patternsMax);
   const { version, trustDomain, authority, peer, name, zone, region } = envelope.fields;
   const { services, policies = [], gateways = [], observe = [], workloads } = envelope.fields;
-  const { notBefore, notAfter, serial } = envelope.fields;
+  const { notBefore, notAfter, serial, overrides } = envelope.fields;
   if (!isWhole(version, 255) || version < CERTIFICATE_VERSION) return undefined;
   if (!isTrustDomain(trustDomain) || !isNodeId(authority) || !isNodeId(peer)) return undefined;
   if (typeof name !== "string" || !isLabel(name)) return undefined;
@@ -229,6 +240,7 @@ export function readCertificate(bytes: Uint8Array): Certificate | undefined {
     notBefore,
     notAfter,
     serial,
+    ...(isTime(overrides) && { overrides }),
     delegation,
   };
 }

@@ -103,6 +103,7 @@ export class Roots {
   readonly #histories = new Map<NodeId, RootHistory>();
   #current: readonly NodeId[];
   #retired: ReadonlyMap<NodeId, number> = new Map();
+  #founders: ReadonlyMap<NodeId, NodeId> = new Map();
 
   /** Histories that do not lead on from the anchors are ignored. */
   constructor(
@@ -125,6 +126,11 @@ export class Roots {
   /** What these roots signed before they were dropped stays valid, but admits no member. */
   get retired(): ReadonlyMap<NodeId, number> {
     return this.#retired;
+  }
+
+  /** The first root of each root's authority, if that has rotated. */
+  get founders(): ReadonlyMap<NodeId, NodeId> {
+    return this.#founders;
   }
 
   histories(): Uint8Array[] {
@@ -168,6 +174,11 @@ export class Roots {
     this.#histories.set(history.founder, history);
     const all = [...this.#histories.values()];
     this.#retired = new Map(all.flatMap(({ retired }) => [...retired]));
+    this.#founders = new Map(
+      all.flatMap(({ founder, roots, retired }) =>
+        [...roots, ...retired.keys()].map((root) => [root, founder] as const),
+      ),
+    );
     const named = new Set([...this.#anchors, ...all.flatMap(({ roots }) => roots)]);
     this.#current = [...named].filter((root) => !this.#retired.has(root));
     return true;

@@ -291,9 +291,15 @@ function readMaintenance(reason: unknown): { readonly maintenance?: string } {
 /** Earlier releases ignore this field, so a malformed one must not invalidate the document. */
 function readTrustNotice(value: unknown): Pick<OwnerDocument, "trust"> {
   if (!isRecord(value)) return {};
-  const { roots, issuer } = value;
+  const { roots, issuer, mergesRevocations } = value;
   if (!isListOf(roots, isNodeId, 2 * ROOTS_MAX)) return {};
-  return { trust: isBytes(issuer, ISSUER_BYTES_MAX) ? { roots, issuer } : { roots } };
+  return {
+    trust: {
+      roots,
+      ...(isBytes(issuer, ISSUER_BYTES_MAX) && { issuer }),
+      ...(mergesRevocations === true && { mergesRevocations }),
+    },
+  };
 }
 
 function readVitals(

@@ -57,6 +57,8 @@ export interface TrustNotice {
   readonly roots: readonly NodeId[];
   /** Its certificate as an issuer, if it is one. Readers verify it. */
   readonly issuer?: Uint8Array;
+  /** Set if it enforces the union of all revocation lists. Earlier releases keep only the newest. */
+  readonly mergesRevocations?: true;
 }
 
 export interface VitalsDocument {

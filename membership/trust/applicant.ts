@@ -18,6 +18,8 @@ export interface ApplicantOptions {
   readonly exchange: Pick<Exchange, "ask" | "seal">;
   /** The trust domain, with the cluster if one is named. */
   readonly meshName: string;
+  /** Issuers then sign nothing, and answer with the refusal "trial" if they would. */
+  readonly isTrial?: boolean;
 }
 
 export interface Wish {
@@ -93,6 +95,7 @@ export class Applicant {
           ...result,
           reason: `issuer ${issuer.certificate.name}: ${result.reason}`,
         };
+        if (result.code === "trial") return done(refusal);
         // Another issuer may not have heard of the name's holder yet.
         if (result.code === "invalid" || result.code === "taken") return done(refusal);
         refusals.push(refusal);
@@ -129,10 +132,11 @@ export class Applicant {
     wish: Wish,
     done: (result: Uint8Array | Refusal) => void,
   ): void {
-    const { credentials, exchange, signer, clock, meshName } = this.#options;
+    const { credentials, exchange, signer, clock, meshName, isTrial } = this.#options;
+    const kind = isTrial === true ? "trial" : "request";
     const request = signRequest({ ...wish, method: prover.method, proof: prover.prove() }, signer);
     const sealed = exchange.seal(key, request);
-    exchange.ask(address, encodeMessage({ kind: "request", mesh: meshName, sealed }), (reply) => {
+    exchange.ask(address, encodeMessage({ kind, mesh: meshName, sealed }), (reply) => {
       const answer = answerOf(reply);
       const fail = (reason: string) => done({ code: "busy", reason });
       if (answer.kind === "error") return fail(answer.reason);

@@ -53,8 +53,8 @@ export class Credentials {
     this.#given = given;
     this.#roots = new Roots(trustDomain, given.anchors, verifier, stored.histories);
     this.revocations = new Revocations(() => {
-      const { current, retired } = this.#roots;
-      return { trustDomain, roots: [...current, ...retired.keys()], verifier };
+      const { current, retired, founders } = this.#roots;
+      return { trustDomain, roots: [...current, ...retired.keys()], founders, verifier };
     });
     this.certificate = stored.certificate ?? given.certificate;
     this.issuer = stored.issuer;

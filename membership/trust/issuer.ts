@@ -6,7 +6,13 @@
 import { isLabel } from "../../core/names.ts";
 import { TokenBucket } from "../../core/rate/token-bucket.ts";
 import type { Clock, Random, Signer } from "../../core/seams.ts";
-import { type Certificate, issueDelegated, rootOf, VIA_MAX } from "../../core/trust/certificate.ts";
+import {
+  type Certificate,
+  issueDelegated,
+  readKeptCertificate,
+  rootOf,
+  VIA_MAX,
+} from "../../core/trust/certificate.ts";
 import { findExcess, type IssuerCertificate } from "../../core/trust/issuer.ts";
 import { type CertificateRequest, verifyRequest } from "../../core/trust/request.ts";
 import { sha256, toHex } from "../../core/trust/sha256.ts";
@@ -62,7 +68,8 @@ export class Issuer {
     this.#bucket = new TokenBucket(REQUESTS, options.clock.now());
   }
 
-  answer(sealed: Uint8Array, done: (answer: Answer) => void): void {
+  /** A trial uses up no invite and reserves no name. */
+  answer(sealed: Uint8Array, done: (answer: Answer) => void, isTrial = false): void {
     const { attestors, signer, onRefused } = this.#options;
     const request = this.#open(sealed);
     if (typeof request === "string") {
@@ -70,9 +77,9 @@ export class Issuer {
       return;
     }
     const decide = (attested: Attestation | Refusal) => {
-      const result = "code" in attested ? attested : this.#sign(request, attested);
+      const result = "code" in attested ? attested : this.#sign(request, attested, isTrial);
       if (result instanceof Uint8Array) return done({ kind: "certificate", bytes: result });
-      onRefused(request, result);
+      if (!isTrial) onRefused(request, result);
       done(signRefusal(result, sealed, signer));
     };
     const attestor = attestors.find(({ method }) => method === request.method);
@@ -89,7 +96,11 @@ export class Issuer {
     return request ?? "the request is malformed, or for another issuer";
   }
 
-  #sign(request: CertificateRequest, attested: Attestation): Uint8Array | Refusal {
+  #sign(
+    request: CertificateRequest,
+    attested: Attestation,
+    isTrial: boolean,
+  ): Uint8Array | Refusal {
     const { credentials, clock, signer, onSigned } = this.#options;
     const wall = Math.floor(clock.wall()) as WallMillis;
     const permit = credentials.issuer ?? new Uint8Array();
@@ -122,6 +133,7 @@ export class Issuer {
     if (renews === undefined && this.#isTaken(name, request.peer, wall)) {
       return { code: "taken", reason: `a live member is named ${name}` };
     }
+    if (isTrial) return { code: "trial", reason: `it would certify ${name}` };
     const problem = renews ? undefined : this.#remember(request.peer, name, attested, wall);
     if (problem !== undefined) return { code: "busy", reason: problem };
     onSigned(verdict.certificate, request.method);
@@ -142,7 +154,7 @@ export class Issuer {
   #nameFor(request: CertificateRequest, attested: Attestation, wall: WallMillis): string | Refusal {
     const { grant, origin, singleUseUntil, renews } = attested;
     if (renews !== undefined) return renews.name;
-    const used = singleUseUntil && this.#enrolments.find((each) => each.origin === origin);
+    const used = singleUseUntil && this.#findUse(origin);
     if (used && used.peer !== request.peer) {
       const reason = `the invite was already used, by ${used.name} at ${formatUtc(used.at)}`;
       return { code: "invalid", reason };
@@ -160,6 +172,19 @@ export class Issuer {
       };
     }
     return permitted.find((name) => !this.#isTaken(name, request.peer, wall)) ?? first;
+  }
+
+  /** The members' certificates tell what a lost or restored file of enrolments does not. */
+  #findUse(origin: string): Pick<Enrolment, "peer" | "name" | "at"> | undefined {
+    const recorded = this.#enrolments.find((each) => each.origin === origin);
+    if (recorded !== undefined) return recorded;
+    const { mesh } = this.#options;
+    for (const member of mesh.members().keys()) {
+      const certificate = readKeptCertificate(mesh.documentOf(member)?.certificate);
+      if (certificate?.delegation?.origin !== origin) continue;
+      return { peer: member, name: certificate.name, at: certificate.notBefore };
+    }
+    return undefined;
   }
 
   #isTaken(name: string, peer: NodeId, wall: WallMillis): boolean {

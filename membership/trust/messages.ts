@@ -4,6 +4,7 @@
  *
  *   hello     which roots, issuers and certificates are there for this key?
  *   request   a signed request for a certificate, with a proof
+ *   trial     the same, but the issuer only says what it would do. Earlier releases call it malformed.
  */
 import { decode, encode } from "../../core/codec.ts";
 import type { Signer, Verifier } from "../../core/seams.ts";
@@ -25,7 +26,7 @@ const REASON_CHARS_MAX = 1_024;
 /** `mesh` is the trust domain, with the cluster if one is named. */
 export type Question =
   | { readonly kind: "hello"; readonly mesh: string; readonly peer: NodeId }
-  | { readonly kind: "request"; readonly mesh: string; readonly sealed: Uint8Array };
+  | { readonly kind: "request" | "trial"; readonly mesh: string; readonly sealed: Uint8Array };
 
 export interface ListedIssuer {
   readonly certificate: Uint8Array;
@@ -45,11 +46,12 @@ export type Answer =
   /** Not signed, so it never makes a host give up. */
   | { readonly kind: "error"; readonly reason: string };
 
-const REFUSAL_CODES = ["invalid", "declined", "taken", "busy"] as const;
+const REFUSAL_CODES = ["invalid", "declined", "taken", "busy", "trial"] as const;
 
 /**
  * "invalid": no issuer will accept the proof. "declined": this issuer will not, but another may.
  * "taken": a member has the name for now. "busy": try again, or another issuer.
+ * "trial": nothing is wrong, but the request was only a trial.
  */
 export interface Refusal {
   readonly code: (typeof REFUSAL_CODES)[number];
@@ -66,7 +68,9 @@ export function readQuestion(bytes: Uint8Array): Question | undefined {
   const { kind, mesh, peer, sealed } = fields;
   if (!isText(mesh, 320)) return undefined;
   if (kind === "hello" && isNodeId(peer)) return { kind, mesh, peer };
-  return kind === "request" && isBinary(sealed) ? { kind, mesh, sealed } : undefined;
+  return (kind === "request" || kind === "trial") && isBinary(sealed)
+    ? { kind, mesh, sealed }
+    : undefined;
 }
 
 export function readAnswer(message: Uint8Array): Answer {

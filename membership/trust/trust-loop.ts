@@ -45,7 +45,11 @@ export interface TrustLoopOptions
 
 /** What a node tells the mesh in its document. */
 export function noticeOf({ roots, issuer }: Credentials): TrustNotice {
-  return { roots: roots.current, ...(issuer === undefined ? {} : { issuer }) };
+  return {
+    roots: roots.current,
+    mergesRevocations: true,
+    ...(issuer === undefined ? {} : { issuer }),
+  };
 }
 
 export class TrustLoop {
@@ -144,7 +148,7 @@ export class TrustLoop {
       const reason = `it belongs to another trust domain or cluster than "${question.mesh}"`;
       reply({ kind: "error", reason });
     } else if (question.kind === "hello") reply(this.#hello(question.peer));
-    else this.#issuer.answer(question.sealed, reply);
+    else this.#issuer.answer(question.sealed, reply, question.kind === "trial");
   }
 
   #hello(peer: NodeId): Answer {

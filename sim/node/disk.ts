@@ -30,7 +30,7 @@ interface Snapshot {
   readonly registrations: readonly (readonly [string, InstanceEntry])[];
   readonly documents: readonly (readonly [string, Written])[];
   readonly policies: readonly (readonly [string, WrittenPolicy])[];
-  readonly revocations: Uint8Array | undefined;
+  readonly revocations: readonly Uint8Array[];
 }
 
 const SLOW_MS = 1_000;
@@ -59,7 +59,7 @@ export class Disk {
   /** Documents written since, which take precedence. */
   readonly #documents = new Map<string, Written>();
   /** The newest list; synced at once. */
-  revocations: Uint8Array | undefined;
+  revocations: readonly Uint8Array[] = [];
   /** By hash. */
   readonly #policies = new Map<string, WrittenPolicy>();
   /** The members on all disks at the start of the run. */
@@ -132,8 +132,8 @@ export class Disk {
     return [...this.#policies.values()].map(({ message }) => message);
   }
 
-  keepRevocations(list: Uint8Array): void {
-    if (!this.isFull) this.revocations = list;
+  keepRevocations(lists: readonly Uint8Array[]): void {
+    if (!this.isFull) this.revocations = lists;
   }
 
   keepPeer(id: NodeId, bind: string): void {
@@ -203,7 +203,7 @@ export class Disk {
     this.#commonPeers = new Map();
     this.#peers.clear();
     this.#policies.clear();
-    this.revocations = undefined;
+    this.revocations = [];
     this.forgetDocuments();
   }
 }

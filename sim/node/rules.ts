@@ -20,8 +20,7 @@ export class Rules {
     this.#agent = agent;
     this.#revocations = new Revocations(() => agent.fleet.trust);
     this.exchange = new RevocationExchange(this.#revocations);
-    const { revocations } = agent.host.disk;
-    if (revocations !== undefined) this.#revocations.take(revocations);
+    for (const list of agent.host.disk.revocations) this.#revocations.take(list);
   }
 
   /** Equal on agents that have the same policies and revocations. */
@@ -52,8 +51,7 @@ export class Rules {
   }
 
   onRevocations(): void {
-    const [list] = this.#revocations.all();
-    if (list !== undefined) this.#agent.host.disk.keepRevocations(list.message);
+    this.#agent.host.disk.keepRevocations(this.#revocations.all().map(({ message }) => message));
     this.report();
   }
 

@@ -194,6 +194,8 @@ describe("ca", () => {
         await ca(`issue --ca older --name ${name} --any-service --ttl ${ttl} -o ${name}.id`);
       await ca("revoke --ca older --name o1");
       vi.setSystemTime(Date.now() + 2 * 3_600_000);
+      // Earlier releases revoke no keys, so nothing of o1 would be left in their next list.
+      for (const file of ["revocations.json", "revoked.jsonl"]) rmSync(join(folder, "older", file));
       await ca("revoke --ca older --name o2");
       // Earlier releases write only the list.
       rmSync(join(folder, "older", "revoked.jsonl"));

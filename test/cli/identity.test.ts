@@ -219,9 +219,10 @@ describe("ca rotate", () => {
     await run("ca revoke --name b");
     const file = path("ca/revocations.json");
     const lists = [...readFormerRevocations(file), readRevocationFile(file)].map(readRevocations);
+    // One entry for the certificate, and one for its key.
     expect(lists.map((list) => [list?.authority, list?.entries.length])).toEqual([
-      [former, 1],
-      [root, 1],
+      [former, 2],
+      [root, 2],
     ]);
     await run("ca rotate --finish");
     await run("ca renew a.crt -o a.crt");
@@ -235,7 +236,7 @@ describe("ca rotate", () => {
     await run("ca revoke --name a");
     const { root, revocations } = JSON.parse(await run("ca rotate --json"));
     const list = readRevocations(readRevocationFile(revocations));
-    expect([list?.authority, list?.entries.length]).toEqual([root, 1]);
+    expect([list?.authority, list?.entries.length]).toEqual([root, 2]);
   });
 
   it("leaves the identities of operators renewable", async () => {

@@ -5,6 +5,7 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
+import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeStatus } from "../../agent/api/node.ts";
@@ -47,6 +48,12 @@ export class TrustedHosts implements AsyncDisposable {
 
   pathOf(name: string): string {
     return join(this.#fleet.directory, name);
+  }
+
+  /** Replaces a file or a folder with a copy of another, as a backup or its restore does. */
+  copy(from: string, to: string): void {
+    rmSync(this.pathOf(to), { recursive: true, force: true });
+    cpSync(this.pathOf(from), this.pathOf(to), { recursive: true });
   }
 
   /** HOST:PORT of its control plane. */

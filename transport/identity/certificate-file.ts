@@ -34,6 +34,8 @@ export interface CertificateFile {
   readonly histories: readonly Uint8Array[];
   /** Of nodes and of issuers. */
   readonly certificates: readonly Uint8Array[];
+  /** In an export: the signed lists of revoked certificates that are in force. */
+  readonly revocations?: readonly Uint8Array[];
 }
 
 /** Throws `conflict` if the path has a file of another kind, such as an identity with its key. */
@@ -81,7 +83,12 @@ export function writeCertificateFile(path: string, file: CertificateFile): void 
     return { name: (node ?? readIssuer(bytes))?.name, kind, certificate: toBase64(bytes) };
   });
   const histories = file.histories.map(toBase64);
-  writeDocument(path, "certificates", { trustDomain, roots, histories, certificates });
+  const revocations = file.revocations?.map(toBase64) ?? [];
+  const fields = { trustDomain, roots, histories, certificates };
+  writeDocument(path, "certificates", {
+    ...fields,
+    ...(revocations.length > 0 && { revocations }),
+  });
 }
 
 /** Verifies no signature. Throws `identity_missing` or `identity_invalid`. */
@@ -101,5 +108,7 @@ export function readCertificateFile(path: string): CertificateFile {
     if (bytes !== undefined && (readCertificate(bytes) ?? readIssuer(bytes))) return bytes;
     throw invalid(path, `its certificate number ${at + 1} is malformed`, REMEDY);
   });
-  return { trustDomain, roots, histories, certificates };
+  const revocations = base64List(document["revocations"] ?? []);
+  if (revocations === undefined) throw invalid(path, "its revocations are malformed", REMEDY);
+  return { trustDomain, roots, histories, certificates, revocations };
 }

@@ -13,12 +13,14 @@ import {
 } from "../../core/trust/certificate.ts";
 import { isPlace } from "../../core/trust/fields.ts";
 import { isServicePattern, RIGHTS, type Right, type Rights } from "../../core/trust/patterns.ts";
+import { keyEntry } from "../../core/trust/revocations.ts";
 import type { NodeId } from "../../core/types.ts";
 import { type Authority, newSerial, openAuthority } from "./authority.ts";
 import { type Bundle, formatBundle, readBundle } from "./bundle.ts";
 import { toBase64 } from "./files.ts";
 import { recordIssue } from "./ledger.ts";
 import { checkRenewal } from "./renewal.ts";
+import { readRevoked } from "./revoke.ts";
 import { readAuthorityRoots } from "./rotation.ts";
 import { KeySigner, newSeed } from "./signing.ts";
 
@@ -125,7 +127,15 @@ export function certify(
     notBefore,
     notAfter: notBefore + Math.floor(ttlMs),
   };
-  const certificate = issueCertificate({ ...subject, trustDomain, ...entry }, signer);
+  const revocations = readRevoked(dir).filter(({ serial }) => serial === keyEntry(peer));
+  const overrides = Math.max(...revocations.map(({ revokedAt }) => revokedAt));
+  const fields = {
+    ...subject,
+    trustDomain,
+    ...entry,
+    ...(revocations.length > 0 && { overrides }),
+  };
+  const certificate = issueCertificate(fields, signer);
   recordIssue(dir, { ...entry, rights: rightsOf(subject), certificate: toBase64(certificate) });
   return { ...entry, certificate };
 }

@@ -9,7 +9,12 @@ import { decodeFileText } from "../../core/file-text.ts";
 import { type Invite, readInvite } from "../../core/trust/invite.ts";
 import { type IssuerCertificate, readIssuer } from "../../core/trust/issuer.ts";
 import type { Rights } from "../../core/trust/patterns.ts";
-import type { RevocationList, RevokedCertificate } from "../../core/trust/revocations.ts";
+import {
+  distinctEntries,
+  idOfEntry,
+  type RevocationList,
+  type RevokedCertificate,
+} from "../../core/trust/revocations.ts";
 import type { NodeId } from "../../core/types.ts";
 import { base64Field, FILE_VERSION, message, toBase64 } from "./files.ts";
 
@@ -61,7 +66,10 @@ export function readRevocationHistory(
   const signings = readLines<Signing>(join(dir, REVOKED_FILE));
   const own = signings.findLast(({ number }) => number === list?.number);
   return {
-    entries: [...signings.flatMap(({ entries }) => entries), ...(list?.entries ?? [])],
+    entries: distinctEntries([
+      ...signings.flatMap(({ entries }) => entries),
+      ...(list?.entries ?? []),
+    ]),
     // An earlier release leaves no line. The number of its list is the time at which it left expired entries out.
     completeAfter: own?.completeAfter ?? list?.number ?? 0,
   };
@@ -73,12 +81,12 @@ export function recordSigning(
   previous: RevocationList | undefined,
   next: Pick<RevocationList, "number" | "entries">,
 ): void {
-  const known = new Set(readRevocationHistory(dir, undefined).entries.map(({ serial }) => serial));
-  const all = new Set([...(previous?.entries ?? []), ...next.entries]);
+  const known = new Set(readRevocationHistory(dir, undefined).entries.map(idOfEntry));
+  const all = distinctEntries([...(previous?.entries ?? []), ...next.entries]);
   const signing: Signing = {
     number: next.number,
     completeAfter: readRevocationHistory(dir, previous).completeAfter,
-    entries: [...all].filter(({ serial }) => !known.has(serial)),
+    entries: all.filter((entry) => !known.has(idOfEntry(entry))),
   };
   append(
     join(dir, REVOKED_FILE),

@@ -8,7 +8,7 @@ import { GrapevineError } from "../../core/errors.ts";
 import { type Certificate, readCertificate, rightsOf } from "../../core/trust/certificate.ts";
 import { verifyEnvelope } from "../../core/trust/envelope.ts";
 import type { Right } from "../../core/trust/patterns.ts";
-import { nameEntry, originEntry } from "../../core/trust/revocations.ts";
+import { keyEntry, nameEntry, originEntry } from "../../core/trust/revocations.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import type { NodeId } from "../../core/types.ts";
 import { toBase64 } from "./files.ts";
@@ -79,7 +79,9 @@ export function findObstacle(
   if (retired.includes(certificate.authority) && !isRecorded(certificate, bytes, ofKey[at])) {
     return `its root was replaced, and the authority has no record of it; ${ISSUE_ANEW}`;
   }
-  const later = ofKey.slice(at + 1);
+  // A restored ledger lacks the certificates that were signed after its backup.
+  const later =
+    at < 0 ? ofKey.filter((each) => each.notBefore >= certificate.notBefore) : ofKey.slice(at + 1);
   return (
     findRevocation(certificate, later, records) ?? findWithdrawnRight(certificate, later, kept)
   );
@@ -96,15 +98,17 @@ function isRecorded(
 
 /** An earlier copy of a revoked identity has the same key, so later certificates count, too. */
 export function findListed(
-  { name, serial, notBefore }: Certificate,
+  { name, serial, peer, notBefore, overrides = -1, delegation }: Certificate,
   later: readonly IssuedCertificate[],
   { revoked: { entries } }: Records,
 ): string | undefined {
   const own = [serial, ...later.map((issued) => issued.serial)];
   const serials = new Set([...own, ...own.map(originEntry)]);
+  const keySince = delegation?.grantedAt ?? overrides + 1;
   const entry = entries.find(
     (revoked) =>
       serials.has(revoked.serial) ||
+      (revoked.serial === keyEntry(peer) && revoked.revokedAt >= keySince) ||
       (revoked.serial === nameEntry(name) && revoked.revokedAt >= notBefore),
   );
   return entry && `"${name}" was revoked at ${formatUtc(entry.revokedAt)}`;

@@ -9,6 +9,8 @@ import { isLabel } from "../../core/names.ts";
 import type { Signer } from "../../core/seams.ts";
 import { covers } from "../../core/trust/patterns.ts";
 import {
+  distinctEntries,
+  keyEntry,
   nameEntry,
   originEntry,
   REVOCATIONS_MAX,
@@ -28,11 +30,22 @@ import {
   toBase64,
   writeDocument,
 } from "./files.ts";
-import { type IssuedCertificate, readDelegated, readIssued, recordSigning } from "./ledger.ts";
+import {
+  type IssuedCertificate,
+  readDelegated,
+  readIssued,
+  readRevocationHistory,
+  recordSigning,
+} from "./ledger.ts";
 import { openFormerAuthorities } from "./rotation.ts";
 
 const LIST_FILE = "revocations.json";
 const REMEDY = 'create one with "grapevine ca revoke"';
+
+/** A restored copy of the authority may renew a revoked key long after its known certificates have ended. */
+const KEY_ENTRY_MS_MIN = 365 * 86_400_000;
+/** Beyond this many entries, the room that is left in the list goes to certificates. */
+const ENTRIES_WITH_KEYS_MAX = REVOCATIONS_MAX / 4;
 
 export interface RevokeRequest {
   /** The authority's directory. */
@@ -58,17 +71,19 @@ export function revokeCertificates(request: RevokeRequest): {
   readonly revoked: readonly IssuedCertificate[];
   /** Issuers, invites and what issuers have signed, in words. */
   readonly alsoRevoked: readonly string[];
+  /** False if the authority has signed nothing for the name, so that only issuers may have. */
+  readonly isKnown: boolean;
 } {
   const { dir, passphrase, target } = request;
   const authority = openAuthority(dir, passphrase);
-  const previous = readAuthorityRevocations(dir);
   const now = Date.now();
-  const kept = (previous?.entries ?? []).filter(({ notAfter }) => notAfter > now);
+  const kept = unexpired(readRevoked(dir));
   const known = new Set(kept.map(({ serial }) => serial));
   const isOpen = ({ serial, notAfter }: Omit<FurtherEntry, "what">) =>
     notAfter > now && !known.has(serial);
   const [field, value] = Object.entries(target)[0] as ["name" | "serial", string];
-  const meant = readIssued(dir).filter((issued) => issued[field] === value);
+  const all = readIssued(dir);
+  const meant = all.filter((issued) => issued[field] === value);
   const revoked = meant.filter(isOpen).map(({ certificate: _, ...issued }) => issued);
   // A name may have been given out again since it was last revoked.
   known.delete(nameEntry(value));
@@ -77,37 +92,60 @@ export function revokeCertificates(request: RevokeRequest): {
     throw new GrapevineError(
       "not_found",
       `${dir} has issued no certificate with the ${field} "${value}" that is still valid and not ` +
-        "revoked",
+        'revoked; if it was restored from a backup, give the file of "grapevine identity export --all" with --from',
     );
   }
+  const remaining = all.filter((issued) => isOpen(issued) && issued[field] !== value);
+  const keys = kept.length < ENTRIES_WITH_KEYS_MAX ? keyEntriesOf(revoked, remaining, now) : [];
   const entries: readonly RevokedCertificate[] = [
     ...kept,
-    ...[...revoked, ...further].map(({ serial, notAfter }) => ({
+    ...[...revoked, ...further, ...keys].map(({ serial, notAfter }) => ({
       serial,
       revokedAt: now,
       notAfter,
     })),
   ];
-  if (entries.length > REVOCATIONS_MAX) {
-    throw new GrapevineError(
-      "invalid_argument",
-      `the list would have ${entries.length} certificates, more than ${REVOCATIONS_MAX}; replace ` +
-        "the authority instead",
-    );
-  }
   const path = writeLists(dir, passphrase, authority, entries);
-  return { path, revoked, alsoRevoked: further.map(({ what }) => what) };
+  const isKnown = field === "serial" || meant.length > 0;
+  return { path, revoked, alsoRevoked: further.map(({ what }) => what), isKnown };
 }
 
-/** Signs the present entries with a new root as well. Returns the list's path, unless there are none. */
+/** For the keys that are left without a valid certificate. */
+function keyEntriesOf(
+  revoked: readonly IssuedCertificate[],
+  remaining: readonly IssuedCertificate[],
+  now: number,
+): Omit<FurtherEntry, "what">[] {
+  const inUse = new Set(remaining.map(({ peer }) => peer));
+  const orphans = revoked.filter(({ peer }) => !inUse.has(peer));
+  return [...Map.groupBy(orphans, ({ peer }) => peer)].map(([key, certificates]) => {
+    const lifetimesMs = certificates.map(({ notBefore, notAfter }) => notAfter - notBefore);
+    return { serial: keyEntry(key), notAfter: now + Math.max(KEY_ENTRY_MS_MIN, ...lifetimesMs) };
+  });
+}
+
+/**
+ * Signs the present entries again, with `more` and with the newest root. Returns the list's path,
+ * unless there are no entries.
+ */
 export function carryOverRevocations(
   dir: string,
   passphrase: string | undefined,
+  more: readonly RevokedCertificate[] = [],
 ): string | undefined {
-  const entries =
-    readAuthorityRevocations(dir)?.entries.filter(({ notAfter }) => notAfter > Date.now()) ?? [];
+  const entries = unexpired(distinctEntries([...readRevoked(dir), ...more]));
   if (entries.length === 0) return undefined;
   return writeLists(dir, passphrase, openAuthority(dir, passphrase), entries);
+}
+
+/** All that the authority has revoked. Either its list or its ledger may be an older copy. */
+export function readRevoked(dir: string): readonly RevokedCertificate[] {
+  return readRevocationHistory(dir, readAuthorityRevocations(dir)).entries;
+}
+
+function unexpired(entries: readonly RevokedCertificate[]): RevokedCertificate[] {
+  const now = Date.now();
+  return entries.filter(({ notAfter }) => notAfter > now);
 }
 
 function writeLists(
@@ -116,13 +154,20 @@ function writeLists(
   { trustDomain, signer }: Authority,
   entries: readonly RevokedCertificate[],
 ): string {
+  if (entries.length > REVOCATIONS_MAX) {
+    throw new GrapevineError(
+      "invalid_argument",
+      `the list would have ${entries.length} certificates, more than ${REVOCATIONS_MAX}; replace ` +
+        "the authority instead",
+    );
+  }
   const path = join(dir, LIST_FILE);
   const previous = readAuthorityRevocations(dir);
   // Also greater if the file of the last list was lost.
   const number = Math.max(Date.now(), (previous?.number ?? 0) + 1);
   const signBy = (root: Signer) =>
     toBase64(signRevocations({ trustDomain, number, entries }, root));
-  // Agents look for a certificate in the list of its own root.
+  // Agents of earlier releases look for a certificate only in the list of its own root.
   const former = openFormerAuthorities(dir, passphrase).map((authority) =>
     signBy(authority.signer),
   );

@@ -117,7 +117,15 @@ export function createFakeNode() {
     },
     leave: () => state.leave,
     reload: async () => ({ changed: ["logLevel"], ignored: [] }),
-    revoke: async () => true,
+    revoke: async () => ({
+      isNew: true,
+      members: [],
+      newlyRevoked: [],
+      added: 0,
+      unknownNames: [],
+      lacking: 0,
+      olderAgents: [],
+    }),
     forget: async (member) => {
       if (member === "bug") throw new TypeError("secret detail");
       return { id: nodeId(member), name: member };

@@ -1,22 +1,23 @@
 import { expect, it } from "vitest";
 import type { AgentParts } from "../../../agent/daemon/parts.ts";
 import { revoke } from "../../../agent/daemon/revocations.ts";
+import { Revocations, signRevocations } from "../../../core/trust/revocations.ts";
+import { idOf, realVerifier, signerOf } from "../../core/trust/authorities.ts";
 
 it("a revocation that is already in force is stored, because that may have failed before", async () => {
   const disk = { isFull: true, lists: 0 };
-  const lists = [{ message: new Uint8Array(1) }];
-  let isKnown = false;
+  const authority = signerOf(idOf("A"));
+  const trustDomain = "example.org";
+  const revocations = new Revocations(() => {
+    return { trustDomain, roots: [authority.id], verifier: realVerifier };
+  });
   const parts = {
     node: {
-      control: {
-        revoke: () => {
-          const isNew = !isKnown;
-          isKnown = true;
-          return isNew;
-        },
-      },
+      control: { revoke: (list: Uint8Array) => revocations.take(list) },
+      view: () => ({ members: new Map() }),
     },
-    trust: { revocations: { all: () => lists } },
+    clock: { wall: () => 1 },
+    trust: { revocations, credentials: { revocations } },
     state: {
       putRevocations: async (all: readonly Uint8Array[]) => {
         if (disk.isFull) throw new Error("the disk is full");
@@ -24,8 +25,9 @@ it("a revocation that is already in force is stored, because that may have faile
       },
     },
   } as unknown as AgentParts;
-  await expect(revoke(parts, new Uint8Array(1))).rejects.toThrow("full");
+  const list = signRevocations({ trustDomain, number: 1, entries: [] }, authority);
+  await expect(revoke(parts, list)).rejects.toThrow("full");
   disk.isFull = false;
-  expect(await revoke(parts, new Uint8Array(1))).toBe(false);
+  expect(await revoke(parts, list)).toMatchObject({ isNew: false });
   expect(disk.lists).toBe(1);
 });

@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { checkCertificate, issueCertificate } from "../../../core/trust/certificate.ts";
 import { ENVELOPE_KINDS, sealEnvelope } from "../../../core/trust/envelope.ts";
 import {
+  LISTS_MAX,
   REVOCATIONS_MAX,
   Revocations,
   type RevokedCertificate,
@@ -47,7 +48,7 @@ describe("revoked certificates", () => {
     ]);
   });
 
-  it("are those of the newest list, in whatever order the lists arrive", () => {
+  it("are those of all lists, in whatever order the lists arrive", () => {
     const lists = [list(1, entry("0a")), list(2, entry("0a"), entry("0b")), list(3, entry("0b"))];
     fc.assert(
       fc.property(
@@ -56,11 +57,43 @@ describe("revoked certificates", () => {
           const known = revocations();
           for (const at of order) known.take(lists[at] as Uint8Array);
           expect(["0a", "0b"].map((serial) => known.has(authority.id, serial, 2_000))).toEqual([
-            ...[false, true],
+            ...[true, true],
           ]);
         },
       ),
     );
+  });
+
+  it("are dropped only once both clocks say that they have expired", () => {
+    const isKept = (signedAt: number, wall: number) => {
+      const known = revocations();
+      known.take(list(1, entry("0a")), wall);
+      known.take(list(signedAt, { ...entry("0b"), notAfter: 99_000 }), wall);
+      return known.has(authority.id, "0a", wall);
+    };
+    expect([isKept(8_999, 9_000), isKept(9_000, 8_999), isKept(9_000, 9_000)]).toEqual([
+      ...[true, true, false],
+    ]);
+  });
+
+  it("take a bounded number of lists, and then still one that merges them", () => {
+    const known = revocations();
+    const entries = Array.from({ length: LISTS_MAX + 1 }, (_, at) => entry(at.toString(16)));
+    const verdicts = entries.map((each, at) => known.take(list(at + 1, each)));
+    expect(verdicts.filter((verdict) => verdict !== true)).toEqual([
+      expect.stringContaining("merge them"),
+    ]);
+    expect(known.take(list(1_000, ...entries))).toBe(true);
+    expect(known.all()).toHaveLength(1);
+  });
+
+  it("hold under every root of their authority, and under no other authority", () => {
+    const [next, other] = [idOf("N"), idOf("O")];
+    const founders = new Map([[next, authority.id]]);
+    const roots = [authority.id, next, other];
+    const known = new Revocations(() => ({ trustDomain, roots, founders, verifier: realVerifier }));
+    known.take(list(1, entry("0a")));
+    expect([next, other].map((root) => known.has(root, "0a", 2_000))).toEqual([true, false]);
   });
 
   it("are never taken from anyone but their authority", () => {

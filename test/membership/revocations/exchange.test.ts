@@ -6,6 +6,7 @@ import { RevocationExchange } from "../../../membership/revocations/exchange.ts"
 import { idOf, realVerifier, signerOf } from "../../core/trust/authorities.ts";
 
 const AUTHORITIES = [signerOf(idOf("A")), signerOf(idOf("B"))] as const;
+const NOW = 5;
 const trustDomain = "example.org";
 const AGENTS = ["1", "2", "3", "4", "5"].map(idOf);
 /**
@@ -17,6 +18,7 @@ class Mesh {
   readonly exchanges = new Map<NodeId, RevocationExchange>();
   readonly known = new Map<NodeId, Revocations>();
   readonly changes = new Map<NodeId, number>();
+  readonly #roots = new Map<NodeId, NodeId[]>();
   readonly #links = new Set<string>();
   readonly #packets: (readonly [from: NodeId, to: NodeId, packet: Uint8Array])[] = [];
   sent = 0;
@@ -26,6 +28,7 @@ class Mesh {
     for (const [at, agent] of AGENTS.entries()) {
       const trusted = AUTHORITIES.slice(0, at === AGENTS.length - 1 ? 1 : 2);
       const roots = trusted.map(({ id }) => id);
+      this.#roots.set(agent, roots);
       const known = new Revocations(() => ({ trustDomain, roots, verifier: realVerifier }));
       this.known.set(agent, known);
       this.exchanges.set(agent, new RevocationExchange(known));
@@ -45,10 +48,16 @@ class Mesh {
   }
 
   publish(agent: NodeId, authority: number, number: number): void {
-    const entries = [{ serial: number.toString(16), revokedAt: 1, notAfter: 9 }];
+    const entries = [{ serial: number.toString(16), revokedAt: 1, notAfter: 99 }];
     const signer = AUTHORITIES[authority] as (typeof AUTHORITIES)[0];
     const list = signRevocations({ trustDomain, number, entries }, signer);
-    this.exchanges.get(agent)?.accept(list, this.#output(agent));
+    this.exchanges.get(agent)?.accept(list, NOW, this.#output(agent));
+    this.#deliver();
+  }
+
+  trustBoth(agent: NodeId): void {
+    this.#roots.get(agent)?.push(AUTHORITIES[1].id);
+    this.exchanges.get(agent)?.onRootsChanged(this.#output(agent));
     this.#deliver();
   }
 
@@ -68,7 +77,7 @@ class Mesh {
       const [from, to, packet] = next;
       this.sent += 1;
       expect(this.sent).toBeLessThan(PACKETS_MAX);
-      expect(this.exchanges.get(to)?.onPacket(from, packet, this.#output(to))).toBe("applied");
+      expect(this.exchanges.get(to)?.onPacket(from, packet, NOW, this.#output(to))).toBe("applied");
     }
   }
 }
@@ -85,6 +94,7 @@ describe("lists of revoked certificates", () => {
       fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
         const mesh = new Mesh();
         const newest = [0, 0];
+        const published: (readonly [authority: NodeId, serial: string])[] = [];
         const at = (index: number) => AGENTS[index] as NodeId;
         for (const each of steps) {
           if ("connect" in each) mesh.connect(at(each.connect[0]), at(each.connect[1]));
@@ -92,6 +102,7 @@ describe("lists of revoked certificates", () => {
             const [where, authority, number] = each.publish;
             if (where === AGENTS.length - 1 && authority === 1) continue;
             mesh.publish(at(where), authority, number);
+            published.push([AUTHORITIES[authority]?.id as NodeId, number.toString(16)]);
             newest[authority] = Math.max(newest[authority] as number, number);
           }
         }
@@ -102,9 +113,22 @@ describe("lists of revoked certificates", () => {
         }
         mesh.connect(at(0), at(AGENTS.length - 2));
         for (const each of AGENTS.slice(0, -1)) expect(mesh.numbers(each)).toEqual(newest);
+        for (const each of AGENTS.slice(0, -1)) {
+          const known = mesh.known.get(each);
+          expect(published.filter((entry) => !known?.has(...entry, NOW))).toEqual([]);
+        }
         expect(mesh.numbers(at(AGENTS.length - 1))).toEqual([newest[0], 0]);
       }),
     );
+  });
+
+  it("reach an agent that learns of their root only later", () => {
+    const mesh = new Mesh();
+    const [first, last] = [AGENTS[0], AGENTS.at(-1)] as [NodeId, NodeId];
+    mesh.connect(first, last);
+    mesh.publish(first, 1, 7);
+    mesh.trustBoth(last);
+    expect(mesh.numbers(last)).toEqual([0, 7]);
   });
 
   it("cost nothing while there are none", () => {
@@ -127,7 +151,7 @@ describe("lists of revoked certificates", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (noise) => {
         const output = { send: () => undefined, changed: () => expect.unreachable() };
-        exchange?.onPacket(AGENTS[1] as NodeId, noise, output);
+        exchange?.onPacket(AGENTS[1] as NodeId, noise, NOW, output);
       }),
     );
   });

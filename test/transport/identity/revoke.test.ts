@@ -1,8 +1,8 @@
-import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { readRevocations } from "../../../core/trust/revocations.ts";
+import { isKeyEntry, readRevocations } from "../../../core/trust/revocations.ts";
 import { createAuthority } from "../../../transport/identity/authority.ts";
 import { issueIdentity } from "../../../transport/identity/issue.ts";
 import { readRevocationFile, revokeCertificates } from "../../../transport/identity/revoke.ts";
@@ -19,7 +19,8 @@ const revoke = (target: { readonly name: string } | { readonly serial: string })
   revokeCertificates({ dir, passphrase: undefined, target });
 const listed = () => {
   const list = readRevocations(readRevocationFile(join(dir, "revocations.json")));
-  return { number: list?.number ?? 0, serials: list?.entries.map(({ serial }) => serial) };
+  const certificates = list?.entries.filter((entry) => !isKeyEntry(entry));
+  return { number: list?.number ?? 0, serials: certificates?.map(({ serial }) => serial) };
 };
 
 describe("an authority revokes", () => {
@@ -30,6 +31,16 @@ describe("an authority revokes", () => {
     revoke({ serial: other });
     expect(listed().serials).toEqual([one, two, other]);
     expect(listed().number).toBeGreaterThan(number);
+  });
+
+  it("all that its ledger has, if the list alone was restored", () => {
+    const serials = [issue("a"), issue("b"), issue("c")];
+    const { path } = revoke({ name: "a" });
+    const backup = readFileSync(path);
+    revoke({ name: "b" });
+    writeFileSync(path, backup);
+    revoke({ name: "c" });
+    expect(listed().serials).toEqual(serials);
   });
 
   it("only what is still valid", () => {

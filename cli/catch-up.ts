@@ -1,0 +1,31 @@
+/** Lets a restored authority learn from an export what it has signed since its backup. */
+import { plural } from "../observe/format.ts";
+import type { CatchUp } from "../transport/identity/catch-up.ts";
+import type { CertificateFile } from "../transport/identity/certificate-file.ts";
+import { warn } from "./authority.ts";
+import type { Call } from "./command.ts";
+
+export async function catchUpWith(
+  call: Call,
+  dir: string,
+  passphrase: string | undefined,
+  file: CertificateFile,
+): Promise<CatchUp> {
+  const { catchUp } = await import("../transport/identity/catch-up.ts");
+  const learnt = catchUp(dir, passphrase, file);
+  const { certificates, revocations, isRootOutdated } = learnt;
+  const lacked = [
+    ...(revocations === 0 ? [] : [plural(revocations, "revocation")]),
+    ...(certificates.length === 0 ? [] : [`the newest certificates of ${certificates.join(", ")}`]),
+  ];
+  if (lacked.length > 0) {
+    warn(call, [`${dir} is an older copy of the authority; added ${lacked.join(" and ")}`]);
+  }
+  if (isRootOutdated) {
+    warn(call, [
+      `the mesh has a newer root than ${dir}, so it may refuse what this copy certifies; use the ` +
+        "copy that has rotated the root",
+    ]);
+  }
+  return learnt;
+}

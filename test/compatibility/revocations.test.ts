@@ -1,0 +1,61 @@
+/** An earlier release replaces its list of revocations. The mesh says so, and a merged list repairs it. */
+import { expect, it } from "vitest";
+import { OPERATOR, TrustedHosts, until } from "../system/trusted-hosts.ts";
+import { MESH_RELEASES } from "./releases.ts";
+
+const RELEASE = MESH_RELEASES.at(-1);
+const LIST = "revoke ./ca/revocations.json";
+
+it("names the agents that a restored authority makes forget a revocation", async () => {
+  await using hosts = new TrustedHosts();
+  await hosts.run(OPERATOR, "ca init ./ca --trust-domain example.org");
+  for (const name of ["new", "old", "a", "b"]) {
+    await hosts.run(OPERATOR, `ca issue --ca ./ca --name ${name} --services none -o ${name}.id`);
+  }
+  const untilRefused = (host: string, member: string) =>
+    until(
+      `${member} refuses ${host}`,
+      () =>
+        hosts.attempt(
+          host,
+          `agent --check --bind 127.0.0.1:0 --identity ${host}.id --join ${hosts.addressOf(member)}`,
+        ),
+      ({ text }) => text.includes("was revoked"),
+    );
+  await hosts.start("new", "--identity new.id");
+  await hosts.start(
+    "old",
+    `--identity old.id --join ${hosts.addressOf("new")}`,
+    {},
+    RELEASE?.command,
+  );
+  await until(
+    "both are members",
+    () => hosts.alive("new"),
+    (names) => names.length === 2,
+  );
+  hosts.copy("ca", "backup");
+  await hosts.run(OPERATOR, "ca revoke --name a");
+  await hosts.run("old", LIST);
+  await untilRefused("a", "new");
+  expect(await hosts.findings("new")).not.toContain("revoked certificates");
+
+  hosts.copy("backup", "ca");
+  await hosts.run(OPERATOR, "ca revoke --name b");
+  expect((await hosts.attempt("new", LIST)).text).toContain("accept revoked certificates: old");
+  await untilRefused("b", "old");
+  await untilRefused("a", "new");
+  const isNamed = (findings: string) => findings.includes("old accepts revoked certificates");
+  await until("a finding names it", () => hosts.findings("new"), isNamed);
+
+  await hosts.run("new", "identity export --all -o fleet.crt");
+  await hosts.run(OPERATOR, "ca revoke --from fleet.crt");
+  await hosts.run("new", LIST);
+  await untilRefused("a", "old");
+  await until(
+    "the finding ends",
+    () => hosts.findings("new"),
+    (findings) => !isNamed(findings),
+  );
+  expect(hosts.logOf("old") + hosts.logOf("new")).not.toContain("refused a message");
+});

@@ -1,0 +1,103 @@
+/**
+ * Brings an authority's directory that was restored from a backup up to date, from an export of the mesh.
+ * The export comes from a host, so only what the authority has signed counts. Of a dropped root, whose key
+ * may have been found since, only revocations count: the mesh enforces those anyway.
+ */
+import { readCertificate, rightsOf } from "../../core/trust/certificate.ts";
+import { verifyEnvelope } from "../../core/trust/envelope.ts";
+import { readIssuer } from "../../core/trust/issuer.ts";
+import {
+  distinctEntries,
+  isKeyEntry,
+  missingFrom,
+  type RevokedCertificate,
+  readRevocations,
+} from "../../core/trust/revocations.ts";
+import { readHistory } from "../../core/trust/roots.ts";
+import type { NodeId } from "../../core/types.ts";
+import type { CertificateFile } from "./certificate-file.ts";
+import { toBase64 } from "./files.ts";
+import { recordDelegation, recordIssue } from "./ledger.ts";
+import { type Records, readRecords } from "./renewal.ts";
+import { carryOverRevocations } from "./revoke.ts";
+import { KeyVerifier } from "./signing.ts";
+
+export interface CatchUp {
+  /** The hosts whose newest certificates the directory lacked. */
+  readonly certificates: readonly string[];
+  /** The number of revocations that it lacked. */
+  readonly revocations: number;
+  /** The mesh has roots that the directory lacks. No export can bring their keys back. */
+  readonly isRootOutdated: boolean;
+}
+
+type IsOwn = (bytes: Uint8Array, signer: NodeId) => boolean;
+
+/** Throws `data_dir_invalid`, and the errors of openAuthority. */
+export function catchUp(
+  dir: string,
+  passphrase: string | undefined,
+  file: CertificateFile,
+): CatchUp {
+  const records = readRecords(dir);
+  const verifier = new KeyVerifier();
+  const isOwn: IsOwn = (bytes, signer) =>
+    records.roots.includes(signer) && verifyEnvelope(bytes, signer, verifier);
+  const names = file.certificates.flatMap(
+    (bytes) => recordNode(bytes, records, isOwn) ?? recordIssuer(bytes, records, isOwn) ?? [],
+  );
+  const missing = findMissing(file.revocations ?? [], records, verifier);
+  if (missing.length > 0) carryOverRevocations(dir, passphrase, missing);
+  return {
+    certificates: [...new Set(names)],
+    revocations: missing.filter((entry) => !isKeyEntry(entry)).length,
+    isRootOutdated: file.histories.some((bytes) => hasLaterRoot(bytes, records)),
+  };
+}
+
+/** Returns the host's name if the certificate is newer than all that the ledger has for its key. */
+function recordNode(bytes: Uint8Array, records: Records, isOwn: IsOwn): string | undefined {
+  const certificate = readCertificate(bytes);
+  if (certificate === undefined) return undefined;
+  const { serial, name, peer, notBefore, notAfter, authority } = certificate;
+  const isNews = (records.issuedByKey.get(peer) ?? []).every((each) => each.notBefore < notBefore);
+  if (!isNews || !isOwn(bytes, authority)) return undefined;
+  const entry = { serial, name, peer, notBefore, notAfter };
+  recordIssue(records.dir, {
+    ...entry,
+    rights: rightsOf(certificate),
+    certificate: toBase64(bytes),
+  });
+  return name;
+}
+
+function recordIssuer(bytes: Uint8Array, records: Records, isOwn: IsOwn): string | undefined {
+  const issuer = readIssuer(bytes);
+  if (issuer === undefined) return undefined;
+  const isNews = records.issuers.every(
+    ({ key, notBefore }) => key !== issuer.key || notBefore < issuer.notBefore,
+  );
+  if (!isNews || !isOwn(bytes, issuer.authority)) return undefined;
+  recordDelegation(records.dir, "issuer", bytes);
+  return issuer.name;
+}
+
+function findMissing(
+  lists: readonly Uint8Array[],
+  { revoked, roots, retired }: Records,
+  verifier: KeyVerifier,
+): RevokedCertificate[] {
+  const entries = lists.flatMap((bytes) => {
+    const list = readRevocations(bytes);
+    if (list === undefined || ![...roots, ...retired].includes(list.authority)) return [];
+    return verifyEnvelope(bytes, list.authority, verifier) ? list.entries : [];
+  });
+  return missingFrom(revoked, distinctEntries(entries), Date.now());
+}
+
+function hasLaterRoot(bytes: Uint8Array, { roots, retired }: Records): boolean {
+  const history = readHistory(bytes);
+  if (history === undefined) return false;
+  const known = [...roots, ...retired];
+  return known.includes(history.founder) && history.roots.some((root) => !known.includes(root));
+}
