@@ -22,13 +22,20 @@ export interface SimInvite {
   proverFor(host: NodeId, secret?: Signer): Prover;
 }
 
+/** A copy of the authority's directory. */
+export interface Backup {
+  readonly history: Uint8Array | undefined;
+  readonly keys: readonly Signer[];
+  readonly revoked: readonly RevokedCertificate[];
+}
+
 export class Authority {
   /** Undefined before the rotation. */
   history: Uint8Array | undefined;
   readonly #keyOf: (label: string) => Signer;
   readonly #wall: () => number;
-  readonly #keys: Signer[];
-  readonly #revoked: RevokedCertificate[] = [];
+  #keys: Signer[];
+  #revoked: RevokedCertificate[] = [];
   #serials = 0;
 
   constructor(keyOf: (label: string) => Signer, wall: () => number) {
@@ -90,6 +97,16 @@ export class Authority {
     );
     const list = { trustDomain: TRUST_DOMAIN, number: now, entries: this.#revoked };
     return this.#keys.map((key) => signRevocations(list, key));
+  }
+
+  backUp(): Backup {
+    return { history: this.history, keys: [...this.#keys], revoked: [...this.#revoked] };
+  }
+
+  restore({ history, keys, revoked }: Backup): void {
+    this.history = history;
+    this.#keys = [...keys];
+    this.#revoked = [...revoked];
   }
 
   beginRotation(): void {

@@ -8,6 +8,7 @@ import type { Machine, Role } from "./machine.ts";
 
 const CLOCK_OFFSET_MS_MAX = 2_000;
 export const REVOKED_NAME = "web-revoked";
+const STOLEN_NAME = "db-stolen";
 
 export interface Cast {
   readonly machines: readonly Machine[];
@@ -57,6 +58,10 @@ export function createCast(
   const certificate = forge(first, { peer: rogue.signer.id, name: "db-1", services: ["*/*"] });
   rogue.disk.credentials = { certificate, issuer: undefined, histories: [] };
   rogue.isLawless = true;
+  const stolen = add(STOLEN_NAME, "stolen");
+  const firstCertificate = authority.certify(stolen.signer.id, STOLEN_NAME);
+  stolen.disk.credentials = { certificate: firstCertificate, issuer: undefined, histories: [] };
+  stolen.isLawless = true;
   return { machines, singleUse: single.serial };
 }
 

@@ -9,8 +9,10 @@
  *   S-I5  no member moves to a root that a member which it considers alive does not trust
  *   S-I6  no agent drops a root on which, as far as it knows, a live member depends
  *   S-I7  a restart takes no host back to an earlier list of roots or certificate
+ *   S-I8  an agent that has learnt of a host's revocation never accepts that host again
  *   L-I1  after the faults, the rotation ends, and all rightful hosts are members under the new root
  *   L-I2  while nothing fails, no certificate expires
+ *   L-I3  after the faults, no rightful host accepts a revoked one
  */
 import { type Certificate, readKeptCertificate, rootOf } from "../../core/trust/certificate.ts";
 import type { NodeId } from "../../core/types.ts";
@@ -19,6 +21,9 @@ import { INVITED } from "./authority.ts";
 import { type Cast, REVOKED_NAME } from "./cast.ts";
 import type { Machine } from "./machine.ts";
 import type { Member, Process } from "./process.ts";
+
+/** How far drift can put a clock behind the authority's within a run. */
+const CLOCK_LAG_MS_MAX = 50;
 
 export interface TrustViolation {
   readonly checker: string;
@@ -34,17 +39,34 @@ export class TrustCheckers {
   /** To which key each issuer has given each name. */
   readonly #given = new Map<string, NodeId>();
   #singleUser: NodeId | undefined;
+  /** The hosts that the operator has revoked, and since when. */
+  readonly #revokedAtMs = new Map<Machine, number>();
+  /** For each machine, the revoked hosts of which it knows. */
+  readonly #told = new Map<Machine, Set<Machine>>();
+  #isCalm = false;
 
   constructor(cast: Cast, nowMs: () => number) {
     this.#cast = cast;
     this.#nowMs = nowMs;
   }
 
+  onRevoked(host: Machine): void {
+    this.#revokedAtMs.set(host, this.#nowMs());
+  }
+
+  /** The agent has taken the operator's list that revokes the host, or has refused the host as revoked. */
+  onTold({ agent: { machine } }: Member, host: Machine | undefined): void {
+    if (host === undefined || !this.#revokedAtMs.has(host)) return;
+    this.#told.set(machine, (this.#told.get(machine) ?? new Set<Machine>()).add(host));
+  }
+
   onAccepted({ agent }: Member, certificate: Certificate): void {
     if (agent.machine.role === "intruder") return;
+    this.#checkRevoked(agent.machine, certificate);
     const { peer, name, services, region, policies, gateways, observe } = certificate;
     const holder = this.#machineOf(peer);
-    const isCertified = holder?.role === "issuer" || holder?.role === "certified";
+    const isCertified =
+      holder?.role === "issuer" || holder?.role === "certified" || holder?.role === "stolen";
     const isRightful = isCertified
       ? name === holder.label && services.join() === "shop/db"
       : holder?.role !== "intruder" &&
@@ -62,10 +84,9 @@ export class TrustCheckers {
     const { peer, name, delegation } = certificate;
     const { machine, credentials } = issuer.agent;
     this.onAccepted(issuer, certificate);
-    const lists = [...credentials.revocations.all()];
-    const isRevoked = lists.some(({ entries }) =>
-      entries.some(({ serial }) => serial.endsWith(REVOKED_NAME)),
-    );
+    const isRevoked = credentials.revocations
+      .entries()
+      .some(({ serial }) => serial.endsWith(REVOKED_NAME));
     if (name === REVOKED_NAME && isRevoked)
       this.#fail("S-I4", `${machine.label} signs for ${name} by ${method}`);
     if (method === "renewal") return;
@@ -125,6 +146,7 @@ export class TrustCheckers {
     { credentials: before, member }: Process,
     { credentials: after, machine }: Process,
   ): void {
+    if (machine.wasFull) this.#told.delete(machine);
     if (machine.wasFull || member === undefined) return;
     const lengthOf = ({ roots }: typeof before) => roots.histories()[0]?.length ?? 0;
     const isEarlier = (after.own?.notBefore ?? 0) < (before.own?.notBefore ?? 0);
@@ -134,6 +156,7 @@ export class TrustCheckers {
 
   /** Called every second once the mesh has had time to recover. */
   checkCalm(rightful: readonly Machine[]): void {
+    this.#isCalm = true;
     for (const { agent, label } of rightful) {
       const end = agent?.credentials.own?.notAfter ?? 0;
       if (agent?.member && end <= agent.clock.wall())
@@ -158,6 +181,17 @@ export class TrustCheckers {
       const missing = rightful.find(({ signer }) => members.get(signer.id)?.state !== "alive");
       if (missing !== undefined) fail(`does not see ${missing.label} alive`);
     }
+  }
+
+  #checkRevoked(machine: Machine, { peer }: Certificate): void {
+    const host = this.#machineOf(peer);
+    const revokedAtMs = host && this.#revokedAtMs.get(host);
+    if (host === undefined || revokedAtMs === undefined || this.#revokedAtMs.has(machine)) return;
+    // A revocation takes effect by the agent's own clock.
+    if (this.#nowMs() < revokedAtMs + CLOCK_LAG_MS_MAX) return;
+    const what = `${machine.label} accepts the host ${host.label}`;
+    if (this.#told.get(machine)?.has(host) === true) this.#fail("S-I8", `${what} again`);
+    else if (this.#isCalm) this.#fail("L-I3", what);
   }
 
   #machineOf(id: NodeId): Machine | undefined {

@@ -11,9 +11,10 @@ import type { Process } from "./process.ts";
 
 /**
  * "issuer" and "certified" have certificates of the authority. "invited" have a reusable invite, "rival"
- * share a single-use one, and "revoked" is invited and later revoked. An "intruder" is entitled to nothing.
+ * share a single-use one, and "revoked" is invited and later revoked. "stolen" has a certificate of the
+ * authority, and is later revoked. An "intruder" is entitled to nothing.
  */
-export type Role = "issuer" | "certified" | "invited" | "rival" | "revoked" | "intruder";
+export type Role = "issuer" | "certified" | "invited" | "rival" | "revoked" | "stolen" | "intruder";
 
 export interface Disk {
   anchors: readonly NodeId[];
@@ -37,7 +38,7 @@ export interface Machine {
   prover: Prover | undefined;
   /** A modified agent, which starts with whatever certificate it has. */
   isLawless?: boolean;
-  /** Its disk was full at some time, so a restart may lose what it had received. */
+  /** Its disk was full or restored at some time, so a restart may lose what it had received. */
   wasFull?: boolean;
   isInvitedAgain?: boolean;
   agent: Process | undefined;

@@ -6,7 +6,7 @@ import { hash32 } from "../../core/hash.ts";
 import { FIRST_SYNC_MS_MAX } from "../../core/limits.ts";
 import { SeededRandom } from "../../core/random.ts";
 import type { ControlTransport, Verifier } from "../../core/seams.ts";
-import { type Certificate, mayOffer } from "../../core/trust/certificate.ts";
+import { type Certificate, mayOffer, readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
 import { MEMBERSHIP_PRESETS } from "../../membership/detector/config.ts";
@@ -30,6 +30,8 @@ import type { CheckedNetwork } from "./network.ts";
 
 const RETRY_MS = 2_000;
 const UPKEEP_MS = 1_000;
+/** How often the checkers are shown the certificates of all open connections. */
+const RECHECK_ROUNDS = 20;
 
 /** What processes share, and what they report. */
 export interface Site {
@@ -42,6 +44,8 @@ export interface Site {
   onChanged(member: Member, what: "certificate" | "issuer" | "roots"): void;
   /** `member` has accepted the certificate of a peer, on a connection or in a document. */
   onAccepted(member: Member, certificate: Certificate): void;
+  /** `member` has refused the certificate of a peer as revoked. */
+  onRefusedAsRevoked(member: Member, peer: NodeId): void;
 }
 
 export class Process {
@@ -167,13 +171,17 @@ export class Member {
     const { credentials, clock, site } = this.agent;
     const verdict = credentials.judge(peer, certificate, clock.wall());
     if (verdict.ok && peer !== credentials.self) site.onAccepted(this, verdict.certificate);
+    if (!verdict.ok && verdict.code === "revoked") site.onRefusedAsRevoked(this, peer);
     return verdict.ok ? undefined : verdict.reason;
   }
 
-  #keepUp(): void {
+  /** Like the real transport, it closes a connection when the peer's certificate expires. */
+  #keepUp(round = 0): void {
     const { clock } = this.agent;
-    this.#recheck();
-    clock.at((clock.now() + UPKEEP_MS) as Millis, () => this.#keepUp());
+    const hasExpired = (bytes: Uint8Array) =>
+      (readKeptCertificate(bytes)?.notAfter ?? 0) <= clock.wall();
+    if (round % RECHECK_ROUNDS === 0 || [...this.#shown.values()].some(hasExpired)) this.#recheck();
+    clock.at((clock.now() + UPKEEP_MS) as Millis, () => this.#keepUp(round + 1));
   }
 
   #recheck(): void {
@@ -291,7 +299,7 @@ export class Member {
       },
       onRevocations: () => {
         if (!disk.isFull)
-          disk.revocations = [...credentials.revocations.all()].map(({ message }) => message);
+          disk.revocations = credentials.revocations.all().map(({ message }) => message);
         this.#recheck();
       },
       onLinkEvent: nothing,

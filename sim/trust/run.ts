@@ -1,14 +1,12 @@
 /**
  * A run of enrolment, renewal and root rotation under faults. Hosts enrol, intruders try to, and an operator
- * revokes a host and rotates the root, while machines crash, disks fill up and the network divides. Then
+ * revokes two hosts and rotates the root, while machines crash, disks fill up and the network divides. Then
  * the faults end, and the mesh must arrive under the new root. It is apart from the plans, because their
  * connections have no certificates.
  */
 import { SeededRandom } from "../../core/random.ts";
 import type { Verifier } from "../../core/seams.ts";
 import { type Certificate, rootOf } from "../../core/trust/certificate.ts";
-import { nameEntry } from "../../core/trust/revocations.ts";
-import { readHistory } from "../../core/trust/roots.ts";
 import type { NodeId } from "../../core/types.ts";
 import { Lane } from "../engine/lane.ts";
 import { WALL_START } from "../engine/local-clock.ts";
@@ -18,18 +16,17 @@ import { Paths } from "../network/paths.ts";
 import { Gossip } from "../node/gossip.ts";
 import { drawPlan } from "../plans/profiles.ts";
 import { Authority, ISSUED_TTL_MS } from "./authority.ts";
-import { type Cast, createCast, REVOKED_NAME } from "./cast.ts";
+import { type Cast, createCast } from "./cast.ts";
 import { TrustCheckers, type TrustViolation } from "./checkers.ts";
 import type { Machine } from "./machine.ts";
 import { CheckedNetwork } from "./network.ts";
+import { Operator, ROUND_MS } from "./operator.ts";
 import { type Member, Process, type Site } from "./process.ts";
 
 const FAULTS_MS = 150_000;
 const FAULTS = 12;
 const RECOVERY_MS = 120_000;
 const CALM_MS = 1.5 * ISSUED_TTL_MS;
-/** How often the operator looks at the mesh. */
-const ROUND_MS = 3_000;
 
 export interface TrustReport {
   readonly seed: number;
@@ -89,8 +86,17 @@ class TrustRun implements Site {
     }
     for (let count = 0; count < FAULTS; count += 1)
       this.#after(random.below(FAULTS_MS), () => this.#fault());
-    this.#after(10_000 + random.below(30_000), () => this.#revoke());
-    this.#after(20_000 + random.below(80_000), () => this.#rotate());
+    new Operator({
+      authority: this.#authority,
+      machines: this.#cast.machines,
+      checkers: this.#checkers,
+      random: random.fork("operator"),
+      usable: () => this.#usable(),
+      after: (delayMs, run) => this.#after(delayMs, run),
+      mark: (name) => this.#mark(name),
+      restart: (machine) => this.#crash(machine, 100),
+    }).start();
+    this.#after(random.below(FAULTS_MS / 2), () => this.#restoreLater());
     this.#after(FAULTS_MS, () => this.#inviteAgain());
     const endMs = FAULTS_MS + RECOVERY_MS + CALM_MS;
     for (let atMs = FAULTS_MS + RECOVERY_MS; atMs <= endMs; atMs += 1_000) {
@@ -108,6 +114,10 @@ class TrustRun implements Site {
 
   onAccepted(member: Member, certificate: Certificate): void {
     this.#checkers.onAccepted(member, certificate);
+  }
+
+  onRefusedAsRevoked(member: Member, peer: NodeId): void {
+    this.#checkers.onTold(member, this.machineOf(peer));
   }
 
   onSigned(issuer: Member, certificate: Certificate, method: string): void {
@@ -148,7 +158,7 @@ class TrustRun implements Site {
     return this.#cast.machines.filter(({ role, disk }) =>
       role === "rival"
         ? disk.credentials.certificate !== undefined
-        : role !== "intruder" && role !== "revoked",
+        : role !== "intruder" && role !== "revoked" && role !== "stolen",
     );
   }
 
@@ -210,56 +220,32 @@ class TrustRun implements Site {
     }
   }
 
-  /** Runs a command on some agent, and again in each round until it returns true. */
-  #operate(command: (member: Member) => boolean): void {
-    const usable = this.#rightful().flatMap(({ agent, disk }) =>
+  #usable(): Member[] {
+    return this.#rightful().flatMap(({ agent, disk }) =>
       agent?.member?.isInformed && !disk.isFull && agent.credentials.isValid(agent.clock.wall())
         ? [agent.member]
         : [],
     );
-    const member = usable[this.#random.below(Math.max(1, usable.length))];
-    if (member === undefined || !command(member))
-      this.#after(ROUND_MS, () => this.#operate(command));
   }
 
-  #revoke(): void {
-    const lists = this.#authority.revoke(nameEntry(REVOKED_NAME));
-    this.#operate(({ node }) =>
-      lists.every((list) => typeof node.control.revoke(list) === "boolean"),
-    );
-  }
-
-  /** The impatient operator signs the last list at once, and relies on the agents to refuse it. */
-  #rotate(): void {
-    const authority = this.#authority;
-    const former = authority.root.id;
-    authority.beginRotation();
-    const renewed = this.#cast.machines.flatMap(({ role, signer, label }) => [
-      ...(role === "issuer" || role === "certified" ? [authority.certify(signer.id, label)] : []),
-      ...(role === "issuer" ? [authority.certifyIssuer(signer.id, label)] : []),
-    ]);
-    authority.finishRotation();
-    // As `ca rotate` does, the authority signs its revocations with the new root as well.
-    const revocations = authority.revoke();
-    const install = (member: Member, certificates: readonly Uint8Array[]) => {
-      const { harmless, why } = member.loop.custody.screen(
-        authority.history as Uint8Array,
-        () => undefined,
-      );
-      if (harmless !== undefined && readHistory(harmless)?.retired.has(former))
-        this.#checkers.onDrop(member, former);
-      member.loop.take([...(harmless ? [harmless] : []), ...certificates]);
-      // The operator gives them to the mesh only in the later rounds.
-      if (certificates.length === 0)
-        for (const list of revocations) member.node.control.revoke(list);
-      member.loop.custody.tidy();
-      this.#mark(why === undefined ? "drop accepted" : "drop refused");
-      return why === undefined;
-    };
-    this.#operate((member) => {
-      if (!install(member, renewed))
-        this.#after(ROUND_MS, () => this.#operate((any) => install(any, [])));
-      return true;
+  /** Copies a data directory, and puts the copy back later. What only that host knows would be lost for good. */
+  #restoreLater(): void {
+    const hosts = this.#rightful().filter(({ role }) => role === "certified" || role === "invited");
+    const machine = hosts[this.#random.below(hosts.length)] as Machine;
+    const { credentials, held, revocations } = machine.disk;
+    this.#after(this.#random.below(FAULTS_MS - this.#nowMs), () => {
+      const others = this.#rightful().filter((other) => other !== machine);
+      const isElsewhere = (list: Uint8Array) =>
+        others.some(({ disk }) => disk.revocations.some((each) => each.join() === list.join()));
+      const isSafe =
+        machine.disk.revocations.every(isElsewhere) &&
+        machine.disk.held.length === 0 &&
+        others.filter(({ role }) => role === "issuer").every(({ agent }) => agent !== undefined);
+      if (credentials.certificate === undefined || machine.agent === undefined || !isSafe) return;
+      this.#mark("data directory restored");
+      machine.wasFull = true;
+      this.#crash(machine, 500);
+      Object.assign(machine.disk, { credentials, held, revocations });
     });
   }
 
