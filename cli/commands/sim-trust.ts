@@ -11,9 +11,9 @@ export const command: Command = {
   path: ["sim", "trust"],
   summary: "simulate enrolment, renewal and root rotation under faults",
   details:
-    "Each seed runs two issuers, invited hosts and intruders through a revocation and a root " +
-    "rotation, while machines crash, disks fill up and the network divides. A seed always gives the " +
-    "same run. Exits with 1 if a run violates an invariant.",
+    "Each seed runs two issuers, invited hosts and intruders through revocations and a root " +
+    "rotation, while machines crash, disks fill up, the network divides, and the operator skips " +
+    "steps, repeats them and restores backups. A seed always gives the same run. Exits with 1 if a run violates an invariant.",
   positionals: [],
   flags: [
     {

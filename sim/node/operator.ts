@@ -4,7 +4,12 @@ import type { Signer } from "../../core/seams.ts";
 import { issueCertificate } from "../../core/trust/certificate.ts";
 import { type RevokedCertificate, signRevocations } from "../../core/trust/revocations.ts";
 import type { WallMillis } from "../../core/types.ts";
-import { nextVersion, type SignedPolicy, signPolicy } from "../../membership/policies/statement.ts";
+import {
+  nextVersion,
+  readSigned,
+  type SignedPolicy,
+  signPolicy,
+} from "../../membership/policies/statement.ts";
 import { OWN_GROUP } from "../../policies/documents/kinds.ts";
 import { WALL_START } from "../engine/local-clock.ts";
 
@@ -16,12 +21,20 @@ export function keyOfPolicy(name: string): PolicyKey {
   return { group: OWN_GROUP, kind: "AccessPolicy", namespace: OPERATED_NAMESPACE, name };
 }
 
+/** The number of a signed policy, and those of all that it replaces, directly or not. */
+export interface Lineage {
+  readonly version: number;
+  readonly replaces: readonly number[];
+}
+
 export class Operator {
   readonly #trustDomain: string;
   readonly #authority: Signer;
   readonly #signer: Signer;
   readonly #certificate: Uint8Array;
   readonly #revoked: RevokedCertificate[] = [];
+  /** By the hashes of the signed policies. */
+  readonly #versions = new Map<string, Lineage>();
   #edits = 0;
 
   constructor(trustDomain: string, authority: Signer, signer: Signer) {
@@ -49,7 +62,18 @@ export class Operator {
       spec: { targetRefs: [{ name }], allow: [{ from: [`default/caller-${this.#edits}`] }] },
     };
     const draft = nextVersion(versions, keyOfPolicy(name), isDeletion ? null : object, now);
-    return draft && signPolicy(draft, this.#certificate, this.#signer);
+    if (draft === undefined) return undefined;
+    const signed = signPolicy(draft, this.#certificate, this.#signer);
+    const { hash } = readSigned(signed) as SignedPolicy;
+    const known = versions.map((each) => this.lineageOf(each));
+    const replaces = [...new Set(known.flatMap((each) => [each.version, ...each.replaces]))];
+    if (!this.#versions.has(hash)) this.#versions.set(hash, { version: this.#edits, replaces });
+    return signed;
+  }
+
+  /** Version 0 for no policy. */
+  lineageOf(policy: Pick<SignedPolicy, "hash"> | undefined): Lineage {
+    return this.#versions.get(policy?.hash ?? "") ?? { version: 0, replaces: [] };
   }
 
   /** Returns the next list. Its certificates are those of machines outside the run. */

@@ -1,10 +1,14 @@
 /**
  * What operators decide, on one simulated agent: it takes their commands as the daemon does, keeps
- * policies and revocations on its disk, and reports its newest versions to the trace.
+ * policies and revocations on its disk, and reports the versions in force to the trace.
  */
 import { Revocations } from "../../core/trust/revocations.ts";
 import type { WallMillis } from "../../core/types.ts";
-import { acceptPolicy, readPolicy } from "../../membership/policies/statement.ts";
+import {
+  acceptPolicy,
+  type PolicyStatement,
+  readPolicy,
+} from "../../membership/policies/statement.ts";
 import { RevocationExchange } from "../../membership/revocations/exchange.ts";
 import { REVOCATIONS } from "../trace.ts";
 import type { SimAgent } from "./agent.ts";
@@ -39,7 +43,8 @@ export class Rules {
     if (typeof statement === "string") throw new Error(`the operator's policy is ${statement}`);
     node.control.withPolicies((replica, at, out) => replica.accept([statement], at, out));
     host.disk.syncPolicy(statement.hash);
-    fleet.emit({ kind: "applied", node: host.index, subject: name, version: statement.revision });
+    const { version } = fleet.operator.lineageOf(statement);
+    fleet.emit({ kind: "applied", node: host.index, subject: name, version });
   }
 
   revoke(): void {
@@ -57,24 +62,43 @@ export class Rules {
 
   /** Reports the versions that have changed. */
   report(): void {
-    const { fleet, node } = this.#agent;
+    const { fleet } = this.#agent;
     for (const event of fleet.plan.events) {
       if (event.kind !== "apply") continue;
-      // The highest revision need not be in force: an edit wins over a concurrent deletion.
-      const versions = node.policies.store.versions(keyOfPolicy(event.policy));
-      this.#adopt(event.policy, Math.max(0, ...versions.map(({ revision }) => revision)));
+      const { version, replaces } = fleet.operator.lineageOf(this.#inForce(event.policy));
+      this.#adopt(event.policy, version, replaces);
     }
     this.#adopt(REVOCATIONS, this.#listNumber);
   }
 
-  get #listNumber(): number {
-    return [...this.#revocations.all()][0]?.number ?? 0;
+  /** What requests are judged by, or else the deletion that has removed it. */
+  #inForce(name: string): PolicyStatement | undefined {
+    const { policies } = this.#agent.node;
+    const key = keyOfPolicy(name);
+    const enforced = policies
+      .enforced()
+      .find((each) => each.namespace === key.namespace && each.name === name);
+    // The replica's documents are its statements.
+    return (
+      (enforced as PolicyStatement | undefined) ??
+      policies.store.versions(key).find(({ object }) => object === null)
+    );
   }
 
-  #adopt(subject: string, version: number): void {
+  get #listNumber(): number {
+    return this.#revocations.all().at(-1)?.number ?? 0;
+  }
+
+  #adopt(subject: string, version: number, replaces?: readonly number[]): void {
     if ((this.#reported.get(subject) ?? 0) === version) return;
     this.#reported.set(subject, version);
     const { fleet, host } = this.#agent;
-    fleet.emit({ kind: "adopted", node: host.index, subject, version });
+    fleet.emit({
+      kind: "adopted",
+      node: host.index,
+      subject,
+      version,
+      ...(replaces && { replaces }),
+    });
   }
 }

@@ -16,6 +16,7 @@ import type { Member } from "./process.ts";
 export const ROUND_MS = 3_000;
 /** The operator's last mistake comes before this time. */
 const WORK_MS = 200_000;
+const LOOK_MS = 20_000;
 const SLIPS = 4;
 
 export interface OperatorOptions {
@@ -118,6 +119,31 @@ export class Operator {
     restart(stolen);
   }
 
+  /**
+   * An agent that was cut off when it took the certificates cannot pass them on once its own has expired. If
+   * only such agents hold one, the operator installs the file again.
+   */
+  #installStranded(renewed: readonly Uint8Array[], history: Uint8Array): void {
+    const { machines, usable, after, mark } = this.#options;
+    const isHeldBy = (bytes: Uint8Array, { disk }: Machine) =>
+      disk.held.some((each) => each.join() === bytes.join());
+    const hasLapsed = ({ agent }: Machine) =>
+      agent !== undefined && !agent.credentials.isValid(agent.clock.wall());
+    const isStranded = (bytes: Uint8Array) => {
+      const holders = machines.filter((machine) => isHeldBy(bytes, machine));
+      return holders.length > 0 && holders.every(hasLapsed);
+    };
+    const look = (left: number) => {
+      const [member] = usable();
+      if (member !== undefined && renewed.some(isStranded)) {
+        mark("installed again");
+        const { harmless } = member.loop.custody.screen(history, () => undefined);
+        member.loop.take([...(harmless ? [harmless] : []), ...renewed]);
+      } else if (left > 0) after(LOOK_MS, () => look(left - 1));
+    };
+    after(LOOK_MS, () => look(WORK_MS / LOOK_MS));
+  }
+
   /** The impatient operator signs the last list at once, and relies on the agents to refuse it. */
   #rotate(): void {
     const { authority, machines, checkers, random, after, mark } = this.#options;
@@ -146,6 +172,7 @@ export class Operator {
       mark(why === undefined ? "drop accepted" : "drop refused");
       return why === undefined;
     };
+    this.#installStranded(renewed, history);
     this.#operate((member) => {
       if (!install(member, renewed))
         after(ROUND_MS, () => this.#operate((any) => install(any, [])));

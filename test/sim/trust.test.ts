@@ -10,7 +10,8 @@ it("a run of enrolment and rotation violates nothing, and is the same each time"
   const [first, second] = [1, 1].map((seed) =>
     withoutAmbient(() => runTrust(seed, createKeyRing())),
   );
-  expect(first).toMatchObject({ violations: [], marks: { "drop accepted": 1 } });
+  expect(first?.violations).toEqual([]);
+  expect(first?.marks["drop accepted"]).toBeGreaterThan(0);
   expect(first?.marks["signed by renewal"]).toBeGreaterThan(10);
   expect(second).toEqual(first);
 });

@@ -3,17 +3,18 @@
  *
  * An agent that was down or cut off must catch up within the same bound, counted from its return.
  * So a version is owed to an agent once any other has had it for that long, while both were
- * healthy and connected.
+ * healthy and connected. Of concurrent versions either may win, but two such agents must not enforce
+ * different ones for that long.
  */
 import { REVOCATIONS } from "../../trace.ts";
 import type { CheckContext, Checker, CreateChecker, Reporter } from "../checker.ts";
 import { Excuses } from "../excuses.ts";
+import { isReplacedBy, type Version } from "./versions.ts";
 
 /** Comparing all pairs of agents takes too long to do it for each event. */
 const LOOK_US = 2_000_000;
 
-interface Held {
-  readonly version: number;
+interface Held extends Version {
   readonly since: number;
 }
 
@@ -37,16 +38,21 @@ function spread(
         const owed = holders.get(holder);
         if (owed === undefined || owed.since > since) continue;
         report.judged();
-        const lacks = (node: number) => (holders.get(node)?.version ?? 0) < owed.version;
+        const lacks = (node: number) => {
+          const own = holders.get(node) ?? { version: 0, since: 0 };
+          return (
+            own.version !== owed.version && (own.since <= since || isReplacedBy(own.version, owed))
+          );
+        };
         const node = healthy.find(
           (each) => lacks(each) && excuses.areConnected(each, holder, since),
         );
         if (node === undefined) continue;
         const what = `version ${owed.version} of ${subject}`;
-        report(`n${node} lacks ${what}, which n${holder} has had for ${detectMs} ms`, [
-          node,
-          holder,
-        ]);
+        report(
+          `n${node} does not enforce ${what}, which n${holder} has enforced for ${detectMs} ms`,
+          [node, holder],
+        );
         break;
       }
     }
@@ -66,11 +72,11 @@ function spread(
         excuses.onFault(event);
       },
       request: ({ at }, report) => look(at, report),
-      adopted: ({ at, node, subject, version }, report) => {
+      adopted: ({ at, node, subject, version, replaces }, report) => {
         if (!isOwn(subject)) return;
         look(at, report);
         const holders = held.get(subject) ?? new Map<number, Held>();
-        held.set(subject, holders.set(node, { version, since: at }));
+        held.set(subject, holders.set(node, { version, replaces, since: at }));
       },
     },
     atEnd: look,
