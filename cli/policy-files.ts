@@ -20,12 +20,22 @@ export const FILE_FLAGS: readonly Flag[] = [
     complete: "file",
   },
   { name: "recursive", short: "R", kind: "switch", summary: "read subdirectories, too" },
+  {
+    name: "skip-kind",
+    kind: "many",
+    placeholder: "KIND",
+    summary: "go on without another system's objects of this kind; may be repeated",
+  },
 ];
 
 export interface PolicyFiles {
   readonly objects: readonly PolicyObject[];
   /** About single fields. An agent reports these as well when the objects are applied. */
   readonly warnings: readonly string[];
+  /** The warnings that have been printed already. */
+  readonly notices: readonly string[];
+  /** The kind of each object that `--skip-kind` has left out. */
+  readonly unenforced: readonly string[];
 }
 
 /** All objects of the files. Throws `policy_invalid` with every mistake, each on its own line. */
@@ -38,19 +48,32 @@ export async function readPolicyFiles(call: Call, isDeletion = false): Promise<P
   if (found.unread.length > 0) {
     warn(call, `skipped the subdirectories ${found.unread.join(", ")}; -R reads them`);
   }
+  if (found.foreign.length > 0) {
+    warn(call, `skipped ${found.foreign.join(", ")}, whose format Grapevine does not read`);
+  }
+  const skipKinds = values.many("skip-kind").flatMap((kinds) => kinds.split(","));
   const files: PolicyFile[] = [];
   for (const path of found.files) {
     const name = path === "-" ? "standard input" : path;
-    const file = readPolicyText(await readText(call, path), name, isDeletion);
-    const count = file.objects.length + file.problems.length + file.skipped.length;
+    const file = readPolicyText(await readText(call, path), name, isDeletion, undefined, skipKinds);
+    const count =
+      file.objects.length + file.problems.length + file.skipped.length + file.unenforced.length;
     if (count === 0) warn(call, `${name} has no objects`);
     files.push(file);
   }
+  const notices = files.flatMap((file) => file.notices);
+  for (const notice of notices) warn(call, notice);
   const problems = files.flatMap((file) => file.problems);
   if (!isDeletion) problems.push(...duplicatesIn(files, values.one("namespace")));
   if (problems.length > 0) throw new GrapevineError("policy_invalid", problems.join("\n"));
   const skipped = files.flatMap((file) => file.skipped);
   if (skipped.length > 0) terminal.err(`grapevine: ${describeSkipped(skipped)}\n`);
+  const unenforced = files.flatMap((file) => file.unenforced);
+  if (unenforced.length > 0) warn(call, `skipped, and so not enforced: ${countKinds(unenforced)}`);
+  const met = [...skipped, ...unenforced].map((kind) => kind.toLowerCase());
+  for (const kind of skipKinds.filter((each) => !met.includes(each.toLowerCase()))) {
+    warn(call, `--skip-kind ${kind} matches no object of another system`);
+  }
   const objects = files.flatMap((file) =>
     file.objects.map((input, at) => {
       const { object, warning } = withReadKeys(input);
@@ -58,15 +81,17 @@ export async function readPolicyFiles(call: Call, isDeletion = false): Promise<P
       return object;
     }),
   );
-  return { objects, warnings: files.flatMap((file) => file.warnings) };
+  return { objects, warnings: files.flatMap((file) => file.warnings), notices, unenforced };
 }
 
 function describeSkipped(kinds: readonly string[]): string {
-  const counts = [...Map.groupBy(kinds, (kind) => kind)].map(
-    ([kind, all]) => `${all.length} ${kind}`,
-  );
   const objects = kinds.length === 1 ? "1 object that is" : `${kinds.length} objects that are`;
-  return `skipped ${objects} not for a mesh: ${counts.join(", ")}`;
+  return `skipped ${objects} not for a mesh: ${countKinds(kinds)}`;
+}
+
+function countKinds(kinds: readonly string[]): string {
+  const groups = [...Map.groupBy(kinds, (kind) => kind)];
+  return groups.map(([kind, all]) => `${all.length} ${kind}`).join(", ");
 }
 
 export function warn({ terminal }: Call, message: string): void {

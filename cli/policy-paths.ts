@@ -11,9 +11,13 @@ export interface FoundFiles {
   readonly files: readonly string[];
   /** Subdirectories that only a recursive search would read. */
   readonly unread: readonly string[];
+  /** Files of directories that may hold policies, in a format that is not read. */
+  readonly foreign: readonly string[];
 }
 
 const POLICY_FILE = /\.(?:ya?ml|json|jsonl|ndjson)$/i;
+/** Consul's files, and templates that were not rendered. */
+const FOREIGN_FILE = /\.(?:hcl|(?:ya?ml|json)\.(?:j2|tm?pl|template|gotmpl))$/i;
 const KUSTOMIZATIONS = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /** Every other key of a kustomization changes or generates objects. */
 const PLAIN_KEYS = ["apiVersion", "kind", "metadata", "resources", "bases"];
@@ -39,6 +43,7 @@ export function findPolicyFiles(
 class Search implements FoundFiles {
   readonly files: string[] = [];
   readonly unread: string[] = [];
+  readonly foreign: string[] = [];
   /** How often a file or something already seen was reached. */
   visits = 0;
   readonly #folder: string;
@@ -85,6 +90,7 @@ class Search implements FoundFiles {
       if (isDirectory && basename(inner).startsWith(".")) continue;
       if (isDirectory && !this.#isRecursive) this.unread.push(`${inner}/`);
       else if (isDirectory || POLICY_FILE.test(inner)) this.add(inner);
+      else if (FOREIGN_FILE.test(inner)) this.foreign.push(inner);
     }
   }
 

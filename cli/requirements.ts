@@ -14,6 +14,7 @@ import {
 import type { Requirement } from "../policies/requirements/schema.ts";
 import type { Call } from "./command.ts";
 import { print } from "./output.ts";
+import { warn } from "./policy-files.ts";
 import type { Style } from "./terminal.ts";
 import { printable } from "./text-table.ts";
 
@@ -31,11 +32,13 @@ export async function showRequirements(
   file: string,
   objects: readonly PolicyObject[] | undefined,
 ): Promise<number> {
-  const { requirements, problems } = readRequirementsFile(
-    resolve(call.terminal.folder, file),
-    file,
-  );
+  const {
+    requirements,
+    problems,
+    warnings = [],
+  } = readRequirementsFile(resolve(call.terminal.folder, file), file);
   if (requirements === undefined) throw new GrapevineError("policy_invalid", problems.join("\n"));
+  for (const warning of warnings) warn(call, warning);
   const results =
     objects === undefined
       ? ((await call.agent().request("POST", "/v1/requirements/check", {

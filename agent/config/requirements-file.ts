@@ -5,12 +5,13 @@ import { decodeFileText } from "../../core/file-text.ts";
 import type { Problem } from "../../policies/documents/schema.ts";
 import { problemsOfRequirements, type Requirements } from "../../policies/requirements/schema.ts";
 import { closest } from "../registrations/closest.ts";
-import { explainYamlErrors, problemOfEncoding } from "./yaml-errors.ts";
+import { explainYamlErrors, explainYamlWarnings, problemOfEncoding } from "./yaml-errors.ts";
 
 /** Either the requirements, or at least one problem. */
 export interface RequirementsFile {
   readonly requirements?: Requirements;
   readonly problems: readonly string[];
+  readonly warnings?: readonly string[];
 }
 
 /** `name`: the file, for messages. */
@@ -43,7 +44,15 @@ function readRequirementsText(text: string, name: string): RequirementsFile {
   const problems = problemsOfRequirements(value).map((problem) =>
     at(offsetOf(document, problem.path), describe(problem)),
   );
-  return problems.length > 0 ? { problems } : { requirements: value as Requirements, problems };
+  if (problems.length > 0) return { problems };
+  const warnings = explainYamlWarnings(document.warnings).map((each) =>
+    at(each.offset, each.message),
+  );
+  return {
+    requirements: value as Requirements,
+    problems,
+    ...(warnings.length > 0 && { warnings }),
+  };
 }
 
 /** Of the deepest node on the path that exists. */

@@ -45,3 +45,22 @@ function causeIn(lines: string, start: number): YamlError | undefined {
   const message = `the character U+${code} only looks like a space; replace it with one`;
   return { offset: start + space.index, message };
 }
+
+/** What the parser accepts, but reads otherwise than its author meant: above all, tags that it drops. */
+export function explainYamlWarnings(
+  warnings: readonly {
+    readonly code: string;
+    readonly message: string;
+    readonly pos: readonly [number, number];
+  }[],
+): readonly YamlError[] {
+  return warnings.map(({ code, message, pos: [offset] }) => {
+    const tag =
+      code === "TAG_RESOLVE_FAILED" ? /^Unresolved tag: (.*)/.exec(message)?.[1] : undefined;
+    if (tag === undefined) return { offset, message };
+    return {
+      offset,
+      message: `the tag ${tag} is unknown and has no effect, so what follows it is taken literally; remove it, or put the value in its place`,
+    };
+  });
+}

@@ -14,12 +14,20 @@ import {
   parseAllDocuments,
 } from "yaml";
 import type { PolicyObject } from "../../core/policy.ts";
-import { classifyForeign } from "../../policies/documents/foreign-kinds.ts";
+import {
+  classifyForeign,
+  type ForeignObject,
+  findForeignAnnotations,
+} from "../../policies/documents/foreign-kinds.ts";
 import { API_VERSIONS, problemsOf } from "../../policies/documents/kinds.ts";
 import type { Path, Problem } from "../../policies/documents/schema.ts";
 import { slipsOf } from "../../policies/documents/slips.ts";
 import { reviewOf } from "../../policies/review/review.ts";
-import { explainYamlErrors, problemOfEncoding } from "../config/yaml-errors.ts";
+import {
+  explainYamlErrors,
+  explainYamlWarnings,
+  problemOfEncoding,
+} from "../config/yaml-errors.ts";
 import { closest } from "../registrations/closest.ts";
 import { splitJsonStream } from "./json-stream.ts";
 import { describeProblem, pathText } from "./problems.ts";
@@ -33,8 +41,12 @@ export interface PolicyFile {
   readonly problems: readonly string[];
   /** In the same form, what is accepted but has no effect. */
   readonly warnings: readonly string[];
+  /** Warnings that only the text shows, so that an agent cannot repeat them. */
+  readonly notices: readonly string[];
   /** The kind of each object that is no business of a mesh. */
   readonly skipped: readonly string[];
+  /** The kind of each object or annotation that would be refused without `skipKinds`. */
+  readonly unenforced: readonly string[];
 }
 
 type Document = ReturnType<typeof parseAllDocuments>[number];
@@ -47,22 +59,26 @@ interface Item {
 /** Takes a document that has neither `kind` nor `apiVersion`, and returns its mistakes. */
 export type ReadOther = (value: unknown) => readonly Problem[];
 
-/** `name`: the file, for messages. Empty documents are skipped, and lists are taken apart. */
+/**
+ * `name`: the file, for messages. Empty documents are skipped, and lists are taken apart. `skipKinds`: the
+ * values of `--skip-kind`, if the command has that flag.
+ */
 export function readPolicyText(
   text: string,
   name: string,
   isDeletion = false,
   readOther?: ReadOther,
+  skipKinds?: readonly string[],
 ): PolicyFile {
-  const file = new PolicyFileReader(text, name, isDeletion, readOther);
+  const file = new PolicyFileReader(text, name, isDeletion, readOther, skipKinds);
   const problem = problemOfEncoding(text);
   if (problem !== "") file.problems.push(`${name}: ${problem}`);
   else {
     const starts = splitJsonStream(text) ?? [0];
     for (const [at, start] of starts.entries()) file.read(text.slice(start, starts[at + 1]), start);
   }
-  const { objects, places, problems, warnings, skipped } = file;
-  return { objects, places, problems, warnings, skipped };
+  const { objects, places, problems, warnings, notices, skipped, unenforced } = file;
+  return { objects, places, problems, warnings, notices, skipped, unenforced };
 }
 
 class PolicyFileReader implements PolicyFile {
@@ -70,7 +86,10 @@ class PolicyFileReader implements PolicyFile {
   readonly places: string[] = [];
   readonly problems: string[] = [];
   readonly warnings: string[] = [];
+  readonly notices: string[] = [];
   readonly skipped: string[] = [];
+  readonly unenforced: string[] = [];
+  readonly #skipKinds: readonly string[] | undefined;
   readonly #lines = new LineCounter();
   readonly #name: string;
   readonly #isDeletion: boolean;
@@ -78,7 +97,14 @@ class PolicyFileReader implements PolicyFile {
   /** Of the part that is being read. */
   #start = 0;
 
-  constructor(text: string, name: string, isDeletion: boolean, readOther: ReadOther | undefined) {
+  constructor(
+    text: string,
+    name: string,
+    isDeletion: boolean,
+    readOther: ReadOther | undefined,
+    skipKinds: readonly string[] | undefined,
+  ) {
+    this.#skipKinds = skipKinds;
     this.#readOther = readOther;
     this.#name = name;
     this.#isDeletion = isDeletion;
@@ -98,6 +124,9 @@ class PolicyFileReader implements PolicyFile {
         this.problems.push(`${this.#placeAt(offset)}: ${message}`);
       }
       if (document.errors.length > 0) continue;
+      for (const { message, offset } of explainYamlWarnings(document.warnings)) {
+        this.notices.push(`${this.#placeAt(offset)}: ${message}`);
+      }
       for (const item of this.#itemsIn(document)) this.#readItem(document, item);
     }
   }
@@ -126,9 +155,14 @@ class PolicyFileReader implements PolicyFile {
     }
     const foreign = classifyForeign(input, (word) => closest(word, OWN_KINDS) !== undefined);
     if (foreign !== undefined) {
-      if (foreign.action === "skip") this.skipped.push(foreign.kind);
-      else this.problems.push(`${placeOf(["kind"])}: ${foreign.message}`);
+      this.#readForeign(foreign, placeOf(["kind"]));
       return;
+    }
+    for (const { name, attaches } of this.#isDeletion ? [] : findForeignAnnotations(input)) {
+      const place = placeOf(["metadata", "annotations", name], true);
+      const message = `the annotation ${name} is not enforced here, so requests pass without what it configures; remove it, and instead use an AccessPolicy or a RateLimit`;
+      if (attaches === undefined) this.notices.push(`${place}: ${message}`);
+      else this.#readForeign({ action: "refuse", message, kind: attaches }, place);
     }
     const { object, mistakes, warnings } = checkObject(input, this.#isDeletion);
     this.problems.push(...mistakes.map(describe));
@@ -136,6 +170,19 @@ class PolicyFileReader implements PolicyFile {
     this.warnings.push(...warnings.map(describe));
     this.objects.push(object);
     this.places.push(placeOf([]));
+  }
+
+  #readForeign(foreign: ForeignObject, place: string): void {
+    const { kind } = foreign;
+    if (foreign.action === "skip") this.skipped.push(foreign.kind);
+    else if (kind === undefined || this.#skipKinds === undefined)
+      this.problems.push(`${place}: ${foreign.message}`);
+    // Deleting the other objects drops no protection that was in force.
+    else if (this.#isDeletion) this.skipped.push(kind);
+    else if (this.#skipKinds.some((each) => each.toLowerCase() === kind.toLowerCase()))
+      this.unenforced.push(kind);
+    else
+      this.problems.push(`${place}: ${foreign.message}. To go on without it: --skip-kind ${kind}`);
   }
 
   #placeAt(offset: number): string {

@@ -40,11 +40,12 @@ export const command: Command = {
   async run(call) {
     const required = call.values.one("require");
     if (required !== undefined) return await checkRequired(call, required);
-    const { objects, warnings } = await readPolicyFiles(call);
+    const { objects, warnings, notices, unenforced } = await readPolicyFiles(call);
     for (const warning of warnings) warn(call, warning);
     if (call.values.has("replay")) return await showReplay(call, objects);
     const count = objects.length === 1 ? "1 object" : `${objects.length} objects`;
-    return print(call, { objects: objects.length, warnings }, () => `${count}, no mistakes\n`);
+    const result = { objects: objects.length, warnings: [...notices, ...warnings], unenforced };
+    return print(call, result, () => `${count}, no mistakes\n`);
   },
 };
 
@@ -67,6 +68,8 @@ async function showReplay(call: Call, objects: readonly PolicyObject[]): Promise
     .agent()
     .request("POST", `/v1/policies/replay${query}`, { body: { objects } });
   const changed = answer as readonly ReplayedRequest[];
+  const recent = (await call.agent().get("/v1/requests?last=1")) as readonly unknown[];
+  if (recent.length === 0) warn(call, "this agent has no recent requests, so nothing was compared");
   return print(call, changed, () => {
     if (changed.length === 0) return "no recent request would change\n";
     return formatTable(changed, COLUMNS, call.terminal.style);

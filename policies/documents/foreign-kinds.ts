@@ -4,11 +4,17 @@
  * drop that protection.
  */
 import { isRecord } from "../../core/trust/fields.ts";
+import { fieldsAt, valueAt } from "./fields.ts";
 import { API_VERSIONS } from "./kinds.ts";
 
 export type ForeignObject =
   | { readonly action: "skip"; readonly kind: string }
-  | { readonly action: "refuse"; readonly message: string };
+  | {
+      readonly action: "refuse";
+      readonly message: string;
+      /** What `--skip-kind` must name to go on without it; absent if that cannot help. */
+      readonly kind?: string;
+    };
 
 /** Any other kind of the core group is a mistyped one. */
 const CORE_KINDS = new Set([
@@ -28,6 +34,14 @@ const SYSTEMS: readonly (readonly [RegExp, string])[] = [
   [/(?:^|\.)projectcalico\.org$/, "Calico"],
   [/(?:^|\.)envoyproxy\.io$/, "Envoy Gateway"],
   [/^traefik\.(?:io|containo\.us)$/, "Traefik"],
+  [/(?:^|\.)konghq\.com$/, "Kong"],
+  [/(?:^|\.)solo\.io$/, "Gloo"],
+  [/(?:^|\.)(?:kgateway|agentgateway)\.dev$/, "kgateway"],
+  [/^(?:k8s|gateway)\.nginx\.org$|^appprotect\w*\.f5\.com$/, "NGINX"],
+  [/(?:^|\.)projectcontour\.io$/, "Contour"],
+  [/(?:^|\.)getambassador\.io$/, "Emissary"],
+  [/^apisix\.apache\.org$/, "APISIX"],
+  [/(?:^|\.)kuadrant\.io$/, "Kuadrant"],
   [/^policy\.networking\.k8s\.io$/, "Kubernetes"],
 ];
 /** Kubernetes keeps these among kinds that a mesh can ignore. */
@@ -37,7 +51,7 @@ const KUBERNETES = /^(?:networking\.k8s\.io|extensions) (?:NetworkPolicy|Ingress
 const EQUIVALENTS: readonly (readonly [RegExp, string])[] = [
   [
     /^PeerAuthentication$/,
-    "nothing: agents always authenticate each other; an AccessPolicy limits callers",
+    'an AccessPolicy with from: ["*"], which admits only callers in the mesh',
   ],
   [
     /^RequestAuthentication$/,
@@ -57,8 +71,27 @@ const EQUIVALENTS: readonly (readonly [RegExp, string])[] = [
   [/^Telemetry$/, "the agent's OTEL_ variables"],
   [/Route|Split|^ServiceProfile$/, "an HTTPRoute or GRPCRoute of gateway.networking.k8s.io"],
 ];
-const INBOUND_POLICY = "config.linkerd.io/default-inbound-policy";
 const ANY_EQUIVALENT = "a route, AccessPolicy, RateLimit or ServicePolicy, if one fits";
+const NO_EQUIVALENT =
+  "nothing: agents always authenticate each other; an AccessPolicy limits callers";
+
+/** Where policies name what they attach to, and the kinds through which requests pass. */
+const TARGET_FIELDS = [
+  "targetRef",
+  "targetRefs.*",
+  "targetSelectors.*",
+  "policyTargetRef",
+  "parentRefs.*",
+];
+const TRAFFIC_KINDS =
+  /Route$|^X?(?:Gateway|GatewayClass|ListenerSet|Backend|Mesh)$|^(?:Service|ServiceImport|Ingress|Namespace)$/;
+
+const INBOUND_POLICY = "config.linkerd.io/default-inbound-policy";
+const POD_OWNERS = ["", "spec.template.", "spec.jobTemplate.spec.template."];
+const KONG_PLUGINS = "konghq.com/plugins";
+/** Annotations with which other gateways may protect a route or a Service. */
+const PROTECTING_ANNOTATION =
+  /^(?:[\w-]+\.)*(?:ingress\.kubernetes\.io|nginx\.(?:org|com)|haproxy\.org|cloud\.google\.com|apisix\.apache\.org)\/.*(?:auth|jwt|(?:white|allow|deny|block)-?list|middlewares|modsecurity|waf|limit-r|backend-config|plugin)/;
 
 /** Undefined for Grapevine's objects, and for what may be meant as one. `isNear`: a kind resembles one of them. */
 export function classifyForeign(
@@ -72,27 +105,80 @@ export function classifyForeign(
   const system = KUBERNETES.test(`${group} ${kind}`)
     ? "Kubernetes"
     : SYSTEMS.find(([pattern]) => pattern.test(group))?.[1];
-  if (system !== undefined) {
-    const instead = EQUIVALENTS.find(([pattern]) => pattern.test(kind))?.[1] ?? ANY_EQUIVALENT;
-    const message = `${system}'s ${kind} is not enforced here, and skipping it could drop protection; instead use ${instead}`;
-    return { action: "refuse", message };
+  if (system !== undefined) return refuse(`${system}'s ${kind}`, kind, input);
+  const isOwnGroup =
+    group === "" ? !CORE_KINDS.has(kind) : /grapevine|^gateway\.networking/.test(group);
+  const target = isOwnGroup ? undefined : findTarget(input);
+  // Knative and others have a Service of their own.
+  const isOwnKind =
+    group !== "" && kind !== "Service" && (Object.hasOwn(API_VERSIONS, kind) || isNear(kind));
+  if (target !== undefined) {
+    const refusal = refuse(`${kind} of ${group}, which targets ${target},`, kind, input);
+    const hint = Object.hasOwn(API_VERSIONS, kind)
+      ? `Grapevine's ${kind} has apiVersion ${API_VERSIONS[kind]}; `
+      : "";
+    return { ...refusal, message: hint + refusal.message };
   }
+  const isOurs = isOwnGroup || isOwnKind;
   if (hasInboundPolicy(input)) {
     const message = `Linkerd's annotation ${INBOUND_POLICY} is not enforced here; remove it, and instead use an AccessPolicy, such as that of \`grapevine access default-deny\``;
-    return { action: "refuse", message };
+    return { action: "refuse", message, ...(!isOurs && { kind }) };
   }
-  if (group === "") return CORE_KINDS.has(kind) ? { action: "skip", kind } : undefined;
-  if (/grapevine|^gateway\.networking/.test(group)) return undefined;
-  // Knative and others have a Service of their own.
-  const isOurs = kind !== "Service" && (Object.hasOwn(API_VERSIONS, kind) || isNear(kind));
   return isOurs ? undefined : { action: "skip", kind };
 }
 
-/** Whether a namespace, a pod or the pods of a workload refuse callers by default. */
+export interface ForeignAnnotation {
+  readonly name: string;
+  /** The kind that it attaches, if it certainly does. Those objects may be in other files. */
+  readonly attaches: string | undefined;
+}
+
+/** The annotations of one of Grapevine's objects with which another gateway would protect it. */
+export function findForeignAnnotations(input: unknown): readonly ForeignAnnotation[] {
+  const annotations = valueAt(input, "metadata.annotations");
+  return Object.keys(isRecord(annotations) ? annotations : {})
+    .filter((name) => name === KONG_PLUGINS || PROTECTING_ANNOTATION.test(name))
+    .map((name) => ({ name, attaches: name === KONG_PLUGINS ? "KongPlugin" : undefined }));
+}
+
+function refuse(subject: string, kind: string, input: unknown) {
+  const instead = isPermissive(kind, input)
+    ? NO_EQUIVALENT
+    : (EQUIVALENTS.find(([pattern]) => pattern.test(kind))?.[1] ?? ANY_EQUIVALENT);
+  const message = `${subject} is not enforced here, and skipping it could drop protection; instead use ${instead}`;
+  return { action: "refuse" as const, message, kind };
+}
+
+/** Whether it is a PeerAuthentication that admits plaintext on all ports. An unset mode may inherit STRICT. */
+function isPermissive(kind: string, input: unknown): boolean {
+  if (kind !== "PeerAuthentication") return false;
+  const ports = valueAt(input, "spec.portLevelMtls");
+  const portModes = Object.values(isRecord(ports) ? ports : {}).map((port) =>
+    valueAt(port, "mode"),
+  );
+  const mode = valueAt(input, "spec.mtls.mode");
+  return (mode === "PERMISSIVE" || mode === "DISABLE") && !portModes.includes("STRICT");
+}
+
+/** "HTTPRoute orders". In a list of references, one without a kind means a Service or a Gateway. */
+function findTarget(input: unknown): string | undefined {
+  for (const { value, path } of TARGET_FIELDS.flatMap((field) =>
+    fieldsAt(input, `spec.${field}`),
+  )) {
+    const { kind, name = "objects" } = isRecord(value) ? value : {};
+    if (typeof kind === "string" && TRAFFIC_KINDS.test(kind)) return `${kind} ${name}`;
+    if (kind === undefined && typeof path.at(-1) === "number") return String(name);
+  }
+  return undefined;
+}
+
+/** Whether a namespace, a pod or the pods of a workload refuse some callers by default. */
 function hasInboundPolicy(input: unknown): boolean {
-  const at = (...path: readonly string[]) =>
-    path.reduce((value, key) => (isRecord(value) ? value[key] : undefined), input);
-  return [[], ["spec", "template"]]
-    .map((owner) => at(...owner, "metadata", "annotations", INBOUND_POLICY))
-    .some((policy) => policy === "deny");
+  return POD_OWNERS.some((owner) => {
+    const annotations = valueAt(input, `${owner}metadata.annotations`);
+    const policy = isRecord(annotations) ? annotations[INBOUND_POLICY] : undefined;
+    return (
+      policy === "deny" || policy === "all-authenticated" || policy === "cluster-authenticated"
+    );
+  });
 }

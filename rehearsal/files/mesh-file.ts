@@ -43,5 +43,9 @@ export function readMeshText(text: string, name: string): MeshFile & { warnings:
     throw inputError(`${name} describes no mesh with zones, clients and services; ${remedy}`);
   }
   const skipped = [...new Set(file.skipped)].map((kind) => `${name}: skipped the kind ${kind}`);
-  return { spec, policies: file.objects, warnings: [...file.warnings, ...skipped] };
+  return {
+    spec,
+    policies: file.objects,
+    warnings: [...file.notices, ...file.warnings, ...skipped],
+  };
 }

@@ -169,3 +169,67 @@ describe("the agent's configuration", () => {
     expect(() => readSeed(text)).toThrow(/expects HOST:PORT/);
   });
 });
+
+describe("a protection that would be skipped", () => {
+  const route = (annotations = {}) => ({
+    apiVersion: "gateway.networking.k8s.io/v1",
+    kind: "HTTPRoute",
+    metadata: { name: "orders", annotations },
+    spec: {
+      parentRefs: [{ name: "edge" }],
+      rules: [{ backendRefs: [{ name: "orders", port: 80 }] }],
+    },
+  });
+  const policy = (spec: object) => ({ ...other("policy.example.org/v1", "TrafficPolicy"), spec });
+  const checked = (flags: string, ...objects: object[]) =>
+    check(folderWith({ "a.yaml": yaml(...objects) }), `-f a.yaml ${flags}`.trim());
+
+  it.each([
+    ["TrafficPolicy", policy({ targetRefs: [{ kind: "HTTPRoute", name: "orders" }] })],
+    ["TrafficPolicy", policy({ targetRef: { kind: "Gateway", name: "edge" } })],
+    ["TrafficPolicy", policy({ targetSelectors: [{ kind: "Service" }] })],
+    ["TrafficPolicy", policy({ targetRefs: [{ name: "orders" }] })],
+    ["KongPlugin", other("configuration.konghq.com/v1", "KongPlugin")],
+    [
+      "KongPlugin",
+      { ...route(), metadata: { name: "b", annotations: { "konghq.com/plugins": "key" } } },
+    ],
+    ["AuthorizationPolicy", other("security.istio.io/v1", "AuthorizationPolicy")],
+  ])("is refused without --skip-kind %s: %j", async (kind, object) => {
+    const { code, err } = await checked("", route(), object);
+    expect([code === 0, err]).toEqual([false, expect.stringContaining(`--skip-kind ${kind}`)]);
+    expect(await checked(`--skip-kind ${kind}`, route(), object)).toMatchObject({
+      code: 0,
+      err: `grapevine: warning: skipped, and so not enforced: 1 ${kind}\n`,
+    });
+  });
+
+  it("is not an object that targets a workload, and a needless --skip-kind is reported", async () => {
+    const scaler = policy({ targetRef: { kind: "Deployment", name: "orders" } });
+    const { code, err } = await checked("--skip-kind HTTPRoute", route(), scaler);
+    expect([code, err]).toEqual([0, expect.stringContaining("HTTPRoute matches no object")]);
+  });
+
+  it.each([
+    [{ mtls: { mode: "STRICT" } }, 'an AccessPolicy with from: ["*"]'],
+    [
+      { mtls: { mode: "PERMISSIVE" }, portLevelMtls: { 80: { mode: "STRICT" } } },
+      'an AccessPolicy with from: ["*"]',
+    ],
+    [{ mtls: { mode: "PERMISSIVE" } }, "nothing"],
+  ])("has advice for the PeerAuthentication %j", async (spec, advice) => {
+    const { err } = await checked("", {
+      ...other("security.istio.io/v1", "PeerAuthentication"),
+      spec,
+    });
+    expect(err).toContain(`instead use ${advice}`);
+  });
+
+  it("is reported if it is a tag, an annotation or a file of another format", async () => {
+    const annotated = route({ "nginx.ingress.kubernetes.io/auth-url": "x" });
+    const text = yaml(limit("a"), annotated).replace("name: a", "name: !env a");
+    const { code, err } = await check(folderWith({ "d/a.yaml": text, "d/b.hcl": "" }), "-f d");
+    expect(code).toBe(0);
+    expect(err).toMatch(/b\.hcl.*a\.yaml:4:9: the tag !env is unknown.*auth-url is not enforced/s);
+  });
+});

@@ -17,6 +17,7 @@ describe("objects of other systems", () => {
     expect(classifyForeign({ apiVersion, kind }, () => false)).toEqual({
       action: "refuse",
       message,
+      kind,
     });
   });
 });
