@@ -7,7 +7,7 @@ import {
   type RevocationList,
   type RevokedCertificate,
 } from "../../core/trust/revocations.ts";
-import type { NodeId } from "../../core/types.ts";
+import type { NodeId, WallMillis } from "../../core/types.ts";
 import { isLive, type KnownMesh } from "../../membership/trust/contract.ts";
 import type { Credentials } from "../../membership/trust/credentials.ts";
 import { closest } from "../registrations/closest.ts";
@@ -26,6 +26,8 @@ export interface RevocationEffect {
   readonly unknownNames: readonly { readonly name: string; readonly similar: string | null }[];
   /** The number of revocations that stay in force although this list lacks them. */
   readonly lacking: number;
+  /** The members among `members` whose certificates as issuers remain valid. */
+  readonly validIssuers: readonly string[];
   /** See findOlderAgents. */
   readonly olderAgents: readonly string[];
 }
@@ -48,6 +50,13 @@ export function effectOf(
   const members = revokedBy(list.entries);
   const former = new Set(revokedBy(before));
   const names = known.map(({ name }) => name);
+  const isIssuer = (member: NodeId) => {
+    const bytes = mesh.documentOf(member)?.trust?.issuer;
+    const latest = Math.max(wall, ...list.entries.map(({ revokedAt }) => revokedAt)) as WallMillis;
+    return (
+      bytes !== undefined && typeof credentials.judgeIssuer(member, bytes, latest) === "object"
+    );
+  };
   const prefix = nameEntry("");
   return {
     members: members.map(({ name }) => name).sort(),
@@ -58,6 +67,7 @@ export function effectOf(
       .filter((name) => !names.includes(name))
       .map((name) => ({ name, similar: closest(name, names) ?? null })),
     lacking: countRevocations(missingFrom(list, before, wall)),
+    validIssuers: members.flatMap(({ peer, name }) => (isIssuer(peer) ? name : [])).sort(),
     olderAgents: findOlderAgents(mesh, credentials, wall),
   };
 }

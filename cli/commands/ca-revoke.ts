@@ -31,7 +31,7 @@ export const command: Command = {
       name: "from",
       kind: "one",
       placeholder: "FILE",
-      summary: "after a restore: first add what this file of `identity export --all` has",
+      summary: "after a restore: first record this export of the mesh, or this invite",
       complete: "file",
     },
   ],
@@ -48,10 +48,7 @@ export const command: Command = {
     const dir = authorityDir(call);
     const { revokeCertificates } = await import("../../transport/identity/revoke.ts");
     const passphrase = await knownPassphrase(terminal, dir);
-    if (from !== undefined) {
-      const { readCertificateFile } = await import("../../transport/identity/certificate-file.ts");
-      await catchUpWith(call, dir, passphrase, readCertificateFile(resolve(terminal.folder, from)));
-    }
+    if (from !== undefined) await learnFrom(call, resolve(terminal.folder, from), dir, passphrase);
     if (target === undefined) return await signAgain(call, dir, passphrase);
     const withHosts = values.has("with-hosts");
     const result = revokeCertificates({ dir, passphrase, target, withHosts });
@@ -66,6 +63,26 @@ export const command: Command = {
     return print(call, result, () => lines.join("") + nextStep(path));
   },
 };
+
+async function learnFrom(
+  call: Call,
+  path: string,
+  dir: string,
+  passphrase: string | undefined,
+): Promise<void> {
+  const { kindOf, readSecretFile } = await import("../../transport/identity/files.ts");
+  if (
+    kindOf(readSecretFile(path, 'write it with "grapevine identity export --all"').bytes) ===
+    undefined
+  ) {
+    const { recordInvite } = await import("../../transport/identity/catch-up.ts");
+    const { loadInvite } = await import("../../transport/identity/invite-text.ts");
+    recordInvite(dir, loadInvite(path));
+  } else {
+    const { readCertificateFile } = await import("../../transport/identity/certificate-file.ts");
+    await catchUpWith(call, dir, passphrase, readCertificateFile(path));
+  }
+}
 
 /** The new list has the highest number, so that agents of earlier releases take it. */
 async function signAgain(call: Call, dir: string, passphrase: string | undefined): Promise<number> {

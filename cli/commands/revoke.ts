@@ -60,7 +60,7 @@ function describe({ isNew, members = [], newlyRevoked = [] }: Answer): string {
 
 function warningsOf(answer: Answer): string[] {
   const { isNew, members, newlyRevoked = [], added = 0, unknownNames = [] } = answer;
-  const { lacking = 0, olderAgents = [] } = answer;
+  const { lacking = 0, validIssuers = [], olderAgents = [] } = answer;
   if (members === undefined) {
     return [
       "this agent's release replaces its list instead of adding to it, and cannot tell whom this one affects",
@@ -81,6 +81,12 @@ function warningsOf(answer: Answer): string[] {
       `the list lacks ${plural(lacking, "earlier revocation")}, which the mesh keeps in force. If the ` +
         'authority was restored from a backup, run "grapevine identity export --all -o fleet.crt" ' +
         'and "grapevine ca revoke --from fleet.crt", and apply the new list',
+    );
+  }
+  for (const name of validIssuers) {
+    warnings.push(
+      `${name} is revoked as a host, but its key can still certify others; run "grapevine identity ` +
+        `export --all -o fleet.crt" and "grapevine ca revoke --from fleet.crt --name ${name}"`,
     );
   }
   if (olderAgents.length > 0) {

@@ -30,7 +30,12 @@ const CONDITION: Condition = {
   unready: "",
   doubts: [{ name: "c", state: "dead" }],
   detours: [{ agent: "d", ms: 9_000 }],
-  trust: { problem: "no issuer answers", issuers: 1, forgers: [{ agent: "c", count: 21 }] },
+  trust: {
+    problem: "no issuer answers",
+    olderAgents: ["d"],
+    issuers: 1,
+    forgers: [{ agent: "c", count: 21 }],
+  },
   unreached: [{ address: "10.0.0.1:7947", from: "b", why: "no answer", remedy: "open the port" }],
   breakers: [{ service: "default/web", instance: "web-c", state: "open" }],
   waiting: [{ agent: "c", count: 2 }],

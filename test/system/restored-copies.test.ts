@@ -87,9 +87,11 @@ it("a restored authority cannot renew a revoked host, also not under a new root;
 
 it("a restored authority keeps withdrawn rights withdrawn, and revokes certificates that it does not know", async () => {
   await using hosts = new TrustedHosts();
-  await createMesh(hosts, "a");
+  const join = await createMesh(hosts, "a");
   hosts.copy("ca", "backup");
-  await hosts.run(OPERATOR, "ca sign a.req --services shop/web -o a.crt");
+  await hosts.run(OPERATOR, "ca sign a.req --services shop/web --issuer cache-* -o a.crt");
+  const invite = `ca invite --name host-* --services none --reusable ${join} -o all.invite --json`;
+  const { serial } = JSON.parse(await hosts.run(OPERATOR, invite));
   await hosts.run("main", "identity install a.crt");
   hosts.copy("backup", "ca");
   await hosts.run("main", "identity export --all -o fleet.crt");
@@ -99,8 +101,15 @@ it("a restored authority keeps withdrawn rights withdrawn, and revokes certifica
 
   hosts.copy("backup", "ca");
   await hosts.run(OPERATOR, "ca revoke --name a");
-  expect(await hosts.run("main", LIST)).toContain("revoked now: a\n");
+  expect((await hosts.attempt("main", LIST)).text).toMatch(
+    /revoked now: a\n.*still certify others/s,
+  );
   expect(await isRefused(hosts, "a")).toBe(true);
+  await hosts.run(OPERATOR, "ca revoke --from fleet.crt --name a");
+  await hosts.run(OPERATOR, `ca revoke --from all.invite --serial ${serial}`);
+  expect((await hosts.attempt("main", LIST)).text).not.toContain("still certify others");
+  const check = await hosts.attempt("host-1", "agent --check --invite all.invite");
+  expect(check.text).toContain("the invite was revoked");
 });
 
 it("a used invite stays used, also for --check and at a restored issuer; a mistyped name is reported", async () => {

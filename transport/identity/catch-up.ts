@@ -3,6 +3,7 @@
  * The export comes from a host, so only what the authority has signed counts. Of a dropped root, whose key
  * may have been found since, only revocations count: the mesh enforces those anyway.
  */
+import { GrapevineError } from "../../core/errors.ts";
 import { readCertificate, rightsOf } from "../../core/trust/certificate.ts";
 import { verifyEnvelope } from "../../core/trust/envelope.ts";
 import { readIssuer } from "../../core/trust/issuer.ts";
@@ -17,6 +18,7 @@ import { readHistory } from "../../core/trust/roots.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { CertificateFile } from "./certificate-file.ts";
 import { toBase64 } from "./files.ts";
+import type { LoadedInvite } from "./invite-text.ts";
 import { recordDelegation, recordIssue } from "./ledger.ts";
 import { type Records, readRecords } from "./renewal.ts";
 import { carryOverRevocations } from "./revoke.ts";
@@ -53,6 +55,16 @@ export function catchUp(
     revocations: missing.filter((entry) => !isKeyEntry(entry)).length,
     isRootOutdated: file.histories.some((bytes) => hasLaterRoot(bytes, records)),
   };
+}
+
+/** No export has the invites. Throws `not_found` unless this authority has signed it. */
+export function recordInvite(dir: string, { invite, bytes }: LoadedInvite): void {
+  const { roots, retired, invites } = readRecords(dir);
+  if (![...roots, ...retired].includes(invite.authority)) {
+    throw new GrapevineError("not_found", `the invite was not signed by the authority in ${dir}`);
+  }
+  if (invites.every(({ serial }) => serial !== invite.serial))
+    recordDelegation(dir, "invite", bytes);
 }
 
 /** Returns the host's name if the certificate is newer than all that the ledger has for its key. */

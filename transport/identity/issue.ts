@@ -119,6 +119,12 @@ export function certify(
   peer: NodeId,
   ttlMs: number,
 ) {
+  if (!readAuthorityRoots(dir).roots.includes(signer.id)) {
+    throw new GrapevineError(
+      "data_dir_invalid",
+      `the key in ${dir} is not among the roots in its roots.json; restore both from the same backup`,
+    );
+  }
   const notBefore = Date.now();
   const entry = {
     serial: newSerial(),

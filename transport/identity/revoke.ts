@@ -44,6 +44,7 @@ const REMEDY = 'create one with "grapevine ca revoke"';
 
 /** A restored copy of the authority may renew a revoked key long after its known certificates have ended. */
 const KEY_ENTRY_MS_MIN = 365 * 86_400_000;
+const NAME_ENTRY_MS_MIN = 90 * 86_400_000;
 /** Beyond this many entries, the room that is left in the list goes to certificates. */
 const ENTRIES_WITH_KEYS_MAX = REVOCATIONS_MAX / 4;
 
@@ -92,7 +93,7 @@ export function revokeCertificates(request: RevokeRequest): {
     throw new GrapevineError(
       "not_found",
       `${dir} has issued no certificate with the ${field} "${value}" that is still valid and not ` +
-        'revoked; if it was restored from a backup, give the file of "grapevine identity export --all" with --from',
+        'revoked; if it was restored from a backup, give the invite, or the file of "grapevine identity export --all", with --from',
     );
   }
   const remaining = all.filter((issued) => isOpen(issued) && issued[field] !== value);
@@ -213,7 +214,9 @@ function findFurther(
   if (name !== undefined && isLabel(name) && isCovered(name)) {
     entries.push({
       serial: nameEntry(name),
-      notAfter,
+      // A restored copy does not know the latest issuers and invites.
+      notAfter:
+        notAfter > Date.now() ? Math.max(notAfter, Date.now() + NAME_ENTRY_MS_MIN) : notAfter,
       what: `whatever issuers have signed for ${name}`,
     });
   }

@@ -24,6 +24,17 @@ import {
 import { decisionRecord } from "../telemetry/record.ts";
 import { instanceView, memberView, meshView, nodeId } from "../views.ts";
 
+const NO_EFFECT = {
+  isNew: true,
+  members: [],
+  newlyRevoked: [],
+  added: 0,
+  unknownNames: [],
+  lacking: 0,
+  validIssuers: [],
+  olderAgents: [],
+};
+
 const certificateEnds = new Map<NodeId, WallMillis>([
   [nodeId("a"), Date.UTC(2100, 0) as WallMillis],
   [nodeId("c"), Date.UTC(2020, 0) as WallMillis],
@@ -117,15 +128,7 @@ export function createFakeNode() {
     },
     leave: () => state.leave,
     reload: async () => ({ changed: ["logLevel"], ignored: [] }),
-    revoke: async () => ({
-      isNew: true,
-      members: [],
-      newlyRevoked: [],
-      added: 0,
-      unknownNames: [],
-      lacking: 0,
-      olderAgents: [],
-    }),
+    revoke: async () => NO_EFFECT,
     forget: async (member) => {
       if (member === "bug") throw new TypeError("secret detail");
       return { id: nodeId(member), name: member };
