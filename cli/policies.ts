@@ -62,6 +62,12 @@ export async function changePolicies(
       `grapevine: ${more} more warnings; \`grapevine policy get\` shows them all\n`,
     );
   }
+  if (changes.every(({ change }) => change === "missing")) {
+    const what = isDeletion
+      ? "nothing was deleted; check the names and --namespace"
+      : "nothing was applied";
+    call.terminal.err(`grapevine: warning: ${what}\n`);
+  }
   if (unconfirmed.length > 0) {
     const names = unconfirmed.join(", ");
     call.terminal.err(

@@ -11,6 +11,9 @@ export type { BreakerState, MemberState };
 
 export type Level = "ok" | "warning" | "critical";
 
+/** From this share of failed requests on, a service is failing. */
+export const CRITICAL_ERRORS = 0.1;
+
 /** Requests in the window that ends at the moment in question. */
 export interface Signals {
   readonly rate: number;

@@ -1,5 +1,11 @@
 /** The services of the mesh with their signals, and the instance or other service that causes their problems. */
-import type { InstanceRow, Level, ServiceKind, Signals } from "./contract.ts";
+import {
+  CRITICAL_ERRORS,
+  type InstanceRow,
+  type Level,
+  type ServiceKind,
+  type Signals,
+} from "./contract.ts";
 import { shortService } from "./format.ts";
 import { CLIENTS, OTHER, OUTSIDE } from "./history.ts";
 import type { BrokenInstance } from "./report.ts";
@@ -15,7 +21,6 @@ const SLOW_MS_MIN = 30;
 /** The part of its errors or its time that a service must get from others not to be blamed. */
 const EXPLAINED = 0.6;
 const RARE_ERRORS = 0.01;
-export const CRITICAL_ERRORS = 0.1;
 
 export interface JudgedInstance extends InstanceRow {
   readonly isStarting: boolean;

@@ -6,7 +6,7 @@
 import { actorFindings, isExplainedByStore } from "./actor-rules.ts";
 import { blameChange } from "./change-rules.ts";
 import { concernFindings } from "./concern-rules.ts";
-import type { Finding, Level, Rule, Verdict } from "./contract.ts";
+import { CRITICAL_ERRORS, type Finding, type Level, type Rule, type Verdict } from "./contract.ts";
 import { blameDrill, drillFindings } from "./drill-rules.ts";
 import type { Facts } from "./facts.ts";
 import { formatRate, formatShare, instanceName, listNames, shortService } from "./format.ts";
@@ -16,7 +16,7 @@ import { nodeFindings } from "./node-rules.ts";
 import { reachFindings } from "./reach-rules.ts";
 import { blameRoute } from "./route-rules.ts";
 import { refusalFindings, serviceFindings } from "./service-rules.ts";
-import { CRITICAL_ERRORS, levelOf } from "./services.ts";
+import { levelOf } from "./services.ts";
 import { storeFindings } from "./store-rules.ts";
 import { trustFindings } from "./trust-rules.ts";
 
@@ -61,7 +61,7 @@ export function judge(facts: Facts): Verdict {
     summary:
       isHanging && facts.tally.clients.errors === 0
         ? "No errors, but requests are waiting."
-        : summaryOf(facts),
+        : summaryOf(facts) + (findings.length === 0 ? reservationsOf(facts) : ""),
     findings,
   };
 }
@@ -135,12 +135,32 @@ function compare(one: Finding, other: Finding): number {
   return other.since - one.since || (one.id < other.id ? -1 : 1);
 }
 
-function headlineOf(level: Level, isHanging: boolean, { tally }: Facts): string {
+function headlineOf(level: Level, isHanging: boolean, facts: Facts): string {
   if (isHanging) return "Requests hang";
+  if (level !== "ok") return HEADLINES[level];
   // One failed request raises no alarm, but it is no sign of health if there are hardly any others.
-  const { requests, errors } = tally.clients.requests > 0 ? tally.clients : totalOf(tally);
-  const isDoubtful = level === "ok" && errors > 0 && errors >= requests * CRITICAL_ERRORS;
-  return isDoubtful ? "Some requests have failed" : HEADLINES[level];
+  const { tally } = facts;
+  const sums = [tally.clients, totalOf(tally), ...tally.addressed.values()];
+  if (sums.some(isDoubtful)) return "Some requests have failed";
+  return unheardOf(facts).length > 0 ? "No problem is known" : HEADLINES.ok;
+}
+
+function isDoubtful({ requests, errors }: { requests: number; errors: number }): boolean {
+  return errors > 0 && errors >= requests * CRITICAL_ERRORS;
+}
+
+/** What the figures for all traffic hide, and no finding says: failures of a quiet service, and unheard nodes. */
+function reservationsOf(facts: Facts): string {
+  const { clients, addressed } = facts.tally;
+  const isSaid = isDoubtful(clients.requests > 0 ? clients : totalOf(facts.tally));
+  const failing = [...addressed]
+    .filter(([, sum]) => !isSaid && isDoubtful(sum))
+    .map(([key, { errors, requests }]) => `${errors} of ${requests} to ${shortService(key)}`);
+  const unheard = totalOf(facts.tally).requests > 0 ? unheardOf(facts) : [];
+  return [
+    failing.length === 0 ? "" : ` Failed requests: ${listNames(failing)}.`,
+    unheard.length === 0 ? "" : ` The traffic of ${listNames(unheard, NAMED_MAX)} is not known.`,
+  ].join("");
 }
 
 function totalOf({ services }: Facts["tally"]): { requests: number; errors: number } {

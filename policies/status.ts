@@ -30,7 +30,7 @@ import {
 } from "./gateways/gateway-status.ts";
 import { gatewayOf } from "./gateways/listener-sets.ts";
 import { listenersOf, type Problem } from "./gateways/listeners.ts";
-import { secretStatus } from "./gateways/secret-status.ts";
+import { expiredCertificate, secretStatus } from "./gateways/secret-status.ts";
 import { isDataPolicy } from "./privacy/data-policies.ts";
 import { dataPolicyConditions } from "./privacy/status.ts";
 import { reviewOf } from "./review/review.ts";
@@ -38,7 +38,7 @@ import { backendOf, type ResolveBackend } from "./routes/backends.ts";
 import { isRoute, parentService, ROUTE_KINDS, Route, referencesOf } from "./routes/route.ts";
 import { validateRoute } from "./routes/route-problem.ts";
 import type { ParentRef } from "./routes/specs.ts";
-import { attachedStatus } from "./services/status.ts";
+import { attachedStatus, emptyNamespace } from "./services/status.ts";
 import { serviceWarnings } from "./services/warnings.ts";
 
 /** The reason of a condition that holds, but is worth a warning when the route is applied. */
@@ -58,6 +58,8 @@ export interface MeshFacts {
   /** The service in this agent's view of the mesh. */
   service?(service: ServiceKey): ServiceView | undefined;
   readonly view?: MeshView;
+  /** Unix milliseconds. */
+  readonly wallMs?: number;
   hostsOf(gateway: PolicyDocument): GatewayHosts;
   /** Names the gateway agents that may read the Secret, but for which it is not encrypted. */
   excludedFrom(secret: PolicyDocument): readonly string[];
@@ -85,6 +87,8 @@ export function statusOf(
     added.push(verdict(parents === undefined ? undefined : NO_PARENT));
   }
   added.push(...serviceWarnings(document, documents, (service) => facts.service?.(service)));
+  if (facts.wallMs !== undefined) added.push(...expiredCertificate(document, facts.wallMs));
+  if (facts.view !== undefined) added.push(...emptyNamespace(document, facts.view, documents));
   if (isDataPolicy(document) && facts.view !== undefined) {
     added.push(...dataPolicyConditions(document, facts.view, documents));
   }

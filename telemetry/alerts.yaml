@@ -130,7 +130,7 @@ groups:
         annotations:
           summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
       - alert: GrapevineRenewalFailing
-        expr: max(grapevine_findings{rule=~"renewal|no_issuer"}) > 0
+        expr: max(grapevine_findings{rule=~"renewal|no_issuer|gateway_certificate"}) > 0
         for: 5m
         labels: { severity: inform }
         annotations:

@@ -28,8 +28,13 @@ async function begin({ node, body }: ApiCall): Promise<Reply> {
 async function end({ node, body, query }: ApiCall): Promise<Reply> {
   const given = body ?? { service: query.text("service"), instance: query.text("instance") };
   const place = readPlace(given, false);
+  const { service, instance } = place;
+  const wasInMaintenance = node
+    .status()
+    .maintenance.some((each) => each.service === service && each.instance === instance);
   await node.endMaintenance(place);
-  return { status: 200, body: { service: place.service, instance: place.instance } };
+  const remaining = node.status().maintenance;
+  return { status: 200, body: { service, instance, wasInMaintenance, remaining } };
 }
 
 function readPlace(body: unknown, withReason: boolean): OutOfService {

@@ -4,9 +4,11 @@ import { GrapevineError } from "../../core/errors.ts";
 import type { Signer, Timer, Verifier } from "../../core/seams.ts";
 import { isNodeId } from "../../core/trust/fields.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
+import type { MemberView } from "../../core/view.ts";
 import type { AccessReport } from "../../policies/access/access-control.ts";
 import { FileFolder } from "../../transport/storage/file-folder.ts";
 import type { Asker } from "../observe/ask.ts";
+import { Attendance } from "./attendance.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { Denials } from "./denials.ts";
 import { KeptHeads } from "./heads.ts";
@@ -34,6 +36,7 @@ export class Auditor {
   readonly totals: UsageSearch;
   readonly #options: AuditorOptions;
   readonly #denials = new Denials();
+  readonly #attendance: Attendance;
   readonly #kept: KeptHeads;
   readonly #witnesses: Witnesses;
   #minutesToPublish: number;
@@ -46,12 +49,14 @@ export class Auditor {
     this.#options = options;
     this.#kept = new KeptHeads(folder(join(log.folder, "heads"), "the heads of other agents"));
     this.#witnesses = new Witnesses({ ...options, kept: this.#kept });
+    const usageFolder = folder(join(dataDir, "usage"), "the daily totals of requests");
+    this.#attendance = new Attendance(usageFolder);
     this.usage = new Usage({
-      folder: folder(join(dataDir, "usage"), "the daily totals of requests"),
+      folder: usageFolder,
       wall: () => asker.clock.wall(),
       fingerprintOf,
     });
-    this.totals = new UsageSearch(asker, this.usage);
+    this.totals = new UsageSearch(asker, this.usage, this.#attendance);
     const { min, max } = FIRST_PUBLISH_MINUTES;
     this.#minutesToPublish = min + Math.random() * (max - min);
     this.#awaitMinute();
@@ -60,6 +65,12 @@ export class Auditor {
   onVerdict(report: AccessReport): void {
     this.usage.onVerdict(report);
     this.#denials.onVerdict(report);
+  }
+
+  /** The member has died or left, and may be removed before the next minute. */
+  onGone(id: NodeId): void {
+    const member = this.#options.asker.view().members.get(id);
+    if (member !== undefined) this.#noteMembers([member]);
   }
 
   /** The answer to another agent; undefined if it asks for something else. */
@@ -106,7 +117,14 @@ export class Auditor {
     const { log } = this.#options;
     this.#timer?.cancel();
     this.#denials.drain(log.record);
+    this.#noteMembers();
     await Promise.all([this.usage.save(), log.close()]);
+  }
+
+  #noteMembers(members: Iterable<MemberView> = this.#options.asker.view().members.values()): void {
+    const nowMs = this.#options.asker.clock.wall();
+    this.#attendance.note(members, nowMs);
+    this.#attendance.save(nowMs);
   }
 
   /** On the minute, so that a day's total ends at midnight. */
@@ -120,6 +138,7 @@ export class Auditor {
     const { log, asker } = this.#options;
     this.#awaitMinute();
     this.#denials.drain(log.record);
+    this.#noteMembers();
     void this.usage.save();
     this.#minutesToPublish -= 1;
     if (this.#minutesToPublish > 0) return;

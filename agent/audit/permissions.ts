@@ -43,7 +43,7 @@ export function permissionsOf(policy: PolicyDocument, decisions: Decisions): rea
     services.flatMap((service) =>
       (rule.from ?? ["*"]).map((from) => {
         const own = rows.filter(([at, caller]) => {
-          return matchesWildcard(service, at) && matchesCaller({ ...rule, from: [from] }, caller);
+          return matchesWildcard(service, at) && matchesCaller({ from: [from] }, caller);
         });
         const lastDay = own.reduce((last, row) => Math.max(last, row[5]), -1);
         return {

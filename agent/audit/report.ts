@@ -6,6 +6,7 @@ import type { ServiceKey } from "../../core/types.ts";
 import { matchesWildcard } from "../../core/wildcard.ts";
 import { OUTSIDE } from "../../observe/history.ts";
 import { AccessTable, isAccessPolicy } from "../../policies/access/access-table.ts";
+import { matchesCaller } from "../../policies/access/rules.ts";
 import { EXTERNAL_HOST_KIND } from "../../policies/documents/external-hosts.ts";
 import { isDataPolicy } from "../../policies/privacy/data-policies.ts";
 import { specOf } from "../../policies/privacy/data-rules.ts";
@@ -44,6 +45,10 @@ export function composeAuditReport(
   const evidence = usage.map((each) => evidenceOf(each, members));
   const starts = evidence.flatMap(({ since }) => since || []).sort();
   const limits = own.filter(isDataPolicy).flatMap(regionLimitOf);
+  const isComplete = evidence.every(({ problem }) => problem === "");
+  const unjudged = isComplete
+    ? []
+    : calls.filter((call) => call.sent > call.admitted + call.refused);
   const access = new AccessTable(documents);
   return {
     version: FORMAT_VERSION,
@@ -52,14 +57,16 @@ export function composeAuditReport(
     madeBy: agent,
     /** Some agent has counted since `from`, and every one that answered since `allSince`. */
     period: { from: starts[0] ?? "", allSince: starts.at(-1) ?? "", until: formatUtc(nowMs) },
-    isComplete: evidence.every(({ problem }) => problem === ""),
+    isComplete,
     unprotected: services.flatMap((service) => {
       const { enforced, trial } = access.find(service) ?? {};
       const reason = trial === undefined ? "no AccessPolicy" : "only a dry run";
       const callers = calls.flatMap((call) => (call.service === service ? call.caller : []));
       return enforced === undefined ? [{ service, reason, callers }] : [];
     }),
-    unused: permissions.filter(isUnused),
+    unused: permissions.filter(
+      (each) => isUnused(each) && !unjudged.some((call) => mayAdmit(each, call)),
+    ),
     permissions,
     calls,
     regions: services.map((service) => regionsOf(service, inventory, limits)),
@@ -77,11 +84,19 @@ function isUnused({ action, enforced, requests }: Permission): boolean {
   return action === "allow" && enforced && requests === 0;
 }
 
-function evidenceOf({ agent, totals }: AgentUsage, members: readonly MemberFacts[]) {
+/** For calls that were sent, and whose verdicts may be among the missing totals. */
+function mayAdmit(
+  { service, from }: Permission,
+  call: { readonly service: string; readonly caller: string },
+): boolean {
+  return matchesWildcard(service, call.service) && matchesCaller({ from: [from] }, call.caller);
+}
+
+function evidenceOf({ agent, totals, gap = "" }: AgentUsage, members: readonly MemberFacts[]) {
   const egress = members.find(({ name }) => name === agent)?.egress || "unknown";
   if (typeof totals === "string") return { agent, since: "", days: 0, egress, problem: totals };
   const { since, days, dropped } = totals;
-  const problem = dropped === 0 ? "" : `it had no room to record ${dropped} requests`;
+  const problem = dropped === 0 ? gap : `it had no room to record ${dropped} requests`;
   return { agent, since: formatUtc(since), days, egress, problem };
 }
 

@@ -1,15 +1,29 @@
 /** Asks all agents for their daily totals: each knows its own callers and its own instances. */
 import { decode, encode } from "../../core/codec.ts";
+import { CLOCK_TOLERANCE_MS } from "../../core/trust/certificate.ts";
 import { isRecord, isWhole } from "../../core/trust/fields.ts";
+import { formatUtc } from "../../core/trust/utc.ts";
+import type { NodeId } from "../../core/types.ts";
 import type { MemberView } from "../../core/view.ts";
 import { nameOfMember } from "../../observe/surroundings.ts";
 import { type Asker, ask, forEachPeer, peersOf } from "../observe/ask.ts";
-import { readRows, USAGE_DAYS_MAX, type Usage, type UsageRow, type UsageTotals } from "./usage.ts";
+import { type Attendance, type Attendee, readAttendees } from "./attendance.ts";
+import {
+  DAY_MS,
+  formatDay,
+  readRows,
+  USAGE_DAYS_MAX,
+  type Usage,
+  type UsageRow,
+  type UsageTotals,
+} from "./usage.ts";
 
 const KIND = "usage";
 /** A call of a link has room for 256 KiB, and a row takes less than 500 bytes. */
 const PAGE_ROWS = 500;
 const PAGES_MAX = 64;
+/** The former members in one answer. One is enough to make a report incomplete. */
+const FORMER_MAX = 100;
 const UNIX_MS_MAX = 253_402_300_799_999;
 
 export interface UsageQuestion {
@@ -22,31 +36,46 @@ export interface AgentUsage {
   readonly agent: string;
   /** Why it has provided none, if it has not. */
   readonly totals: UsageTotals | string;
+  /** Set if its totals cover less than the time for which it was a member. */
+  readonly gap?: string | undefined;
 }
 
 export class UsageSearch {
   readonly #asker: Asker;
   readonly #usage: Usage;
+  readonly #attendance: Attendance;
 
-  constructor(asker: Asker, usage: Usage) {
+  constructor(asker: Asker, usage: Usage, attendance: Attendance) {
+    this.#attendance = attendance;
     this.#asker = asker;
     this.#usage = usage;
   }
 
-  /** One item for each member, by name. */
+  /** One item for each member, and each former one that any agent remembers from the period, by name. */
   async gather(question: UsageQuestion): Promise<readonly AgentUsage[]> {
     const view = this.#asker.view();
     const answers = new Map<string, UsageTotals | string>([[view.self, this.#own(question)]]);
+    const attendees = new Map(this.#attendees(question.days).map((each) => [each.id, each]));
     await forEachPeer(peersOf(view).peers, async (peer) => {
-      answers.set(peer.id, await this.#askPeer(peer, question));
+      answers.set(peer.id, await this.#askPeer(peer, question, attendees));
     });
     const absence = ({ state }: MemberView) =>
       state === "dead" ? "it is dead" : state === "left" ? "it has left" : "it was not asked";
-    return [...view.members.values()]
-      .map((member) => {
-        return { agent: nameOfMember(member), totals: answers.get(member.id) ?? absence(member) };
-      })
-      .sort((one, other) => (one.agent < other.agent ? -1 : 1));
+    const present = [...view.members.values()].map((member): AgentUsage => {
+      const totals = answers.get(member.id) ?? absence(member);
+      return {
+        agent: nameOfMember(member),
+        totals,
+        gap: findGap(totals, attendees.get(member.id)),
+      };
+    });
+    const former = [...attendees.values()]
+      .filter(({ id }) => !view.members.has(id))
+      .map(({ name, days }) => ({
+        agent: name,
+        totals: `it was a member until ${formatDay(days.at(-1) ?? 0)}, and has been removed`,
+      }));
+    return [...present, ...former].sort((one, other) => (one.agent < other.agent ? -1 : 1));
   }
 
   /** The answer to another agent; undefined if it asks for something else. */
@@ -56,7 +85,18 @@ export class UsageSearch {
     // New rows come last, so the pages fit together although requests go on.
     const { rows, ...period } = this.#own({ days, namespace });
     const hasMore = rows.length > after + PAGE_ROWS;
-    return encode({ ...period, rows: rows.slice(after, after + PAGE_ROWS), hasMore });
+    const { members } = this.#asker.view();
+    const former = this.#attendees(days)
+      .filter(({ id }) => !members.has(id))
+      .slice(0, hasMore ? 0 : FORMER_MAX)
+      .map((each) => ({ ...each, days: each.days.slice(-1) }));
+    return encode({ ...period, rows: rows.slice(after, after + PAGE_ROWS), hasMore, former });
+  }
+
+  #attendees(days: number): Attendee[] {
+    const nowMs = this.#asker.clock.wall();
+    this.#attendance.note(this.#asker.view().members.values(), nowMs);
+    return this.#attendance.within(days, nowMs);
   }
 
   #own({ days, namespace }: UsageQuestion): UsageTotals {
@@ -67,7 +107,12 @@ export class UsageSearch {
     return { ...totals, rows };
   }
 
-  async #askPeer(peer: MemberView, question: UsageQuestion): Promise<UsageTotals | string> {
+  /** Adds the former members that the peer remembers to `attendees`. */
+  async #askPeer(
+    peer: MemberView,
+    question: UsageQuestion,
+    attendees: Map<NodeId, Attendee>,
+  ): Promise<UsageTotals | string> {
     const all: UsageRow[] = [];
     for (let page = 0; page < PAGES_MAX; page += 1) {
       const after = page * PAGE_ROWS;
@@ -78,14 +123,28 @@ export class UsageSearch {
       });
       if (reply === undefined) return isUnknown ? "its version keeps no totals" : why;
       const fields = decode(reply);
-      const { since, days, dropped, rows, hasMore } = isRecord(fields) ? fields : {};
+      const { since, days, dropped, rows, hasMore, former } = isRecord(fields) ? fields : {};
       const isDated = isWhole(since, UNIX_MS_MAX) && isWhole(days, USAGE_DAYS_MAX);
       if (!isDated || !isWhole(dropped, Number.MAX_SAFE_INTEGER) || !Array.isArray(rows)) {
         return "its answer is malformed";
+      }
+      for (const each of readAttendees(former).slice(0, FORMER_MAX)) {
+        if (!attendees.has(each.id)) attendees.set(each.id, each);
       }
       all.push(...readRows(rows.slice(0, PAGE_ROWS)));
       if (hasMore !== true) return { since, days, dropped, rows: all };
     }
     return "it has too many totals; ask for one namespace or fewer days";
   }
+}
+
+/** Agents disagree about a day if one of them starts or stops around midnight. */
+function findGap(totals: UsageTotals | string, seen: Attendee | undefined): string | undefined {
+  if (typeof totals === "string" || seen === undefined) return undefined;
+  const hasJoinedInPeriod = Math.floor(seen.since / DAY_MS) === seen.days[0];
+  if (hasJoinedInPeriod && totals.since > seen.since + CLOCK_TOLERANCE_MS) {
+    return `its totals begin after it became a member, at ${formatUtc(seen.since)} or before`;
+  }
+  if (totals.days + 1 >= seen.days.length) return undefined;
+  return `it has totals for ${totals.days} of the ${seen.days.length} days on which it was a member`;
 }

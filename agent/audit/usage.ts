@@ -14,7 +14,7 @@ import type { FileFolder } from "../../transport/storage/file-folder.ts";
 
 const FORMAT_VERSION = 1;
 export const USAGE_DAYS_MAX = 90;
-const DAY_MS = 86_400_000;
+export const DAY_MS = 86_400_000;
 /** Per day. Further combinations are only counted, and the report says that it is incomplete. */
 const ROWS_MAX = 4_096;
 /** Any program can make up host names, and must not crowd out the services with them. */

@@ -65,6 +65,7 @@ export function observeNode(
       if (!isSilence || !viewEvents.isDismissed(event.peer)) members.onEvent(event);
       if (event.kind === "duplicate_identity") onDuplicate(event.epoch);
       if (event.kind === "joined") addressing.onMemberJoined();
+      if (event.kind === "dead" || event.kind === "left") ports().auditor.onGone(event.peer);
       if (event.kind === "forgotten") meshCache.forget(event.peer);
     },
     onLinkEvent: (event) => observeLink(event, members.nameOf(event.peer), events, log),

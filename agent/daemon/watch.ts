@@ -20,6 +20,7 @@ import { policiesInForce } from "../observe/policies.ts";
 import { ProfileSearch } from "../observe/profile-search.ts";
 import { RequestSearch } from "../observe/request-search.ts";
 import { TraceSpread } from "../observe/trace-spread.ts";
+import { certificateFindings } from "../policies/certificate-ends.ts";
 import { titleOf } from "../policies/submitted.ts";
 import { descriptorReader } from "../telemetry/descriptors.ts";
 import type { EventBus } from "../telemetry/events.ts";
@@ -77,6 +78,7 @@ export function openWatch(
   const journal = new PolicyJournal(parts, node, asker);
   const auditor = openAuditor(parts, node, asker);
   const profiles = new ProfileSearch({ ...asker, records, served, control: node.control });
+  const unmet = watchRequirements(parts, node);
   const watch = new MeshWatch({
     ...asker,
     history,
@@ -90,7 +92,10 @@ export function openWatch(
       observation.spread?.answer(fields) ??
       (fields["kind"] === GATEWAYS_QUESTION ? gateways.report().then(encode) : undefined),
     condition: () => conditionOf(sources, parts),
-    violations: watchRequirements(parts, node),
+    violations: (egress) => [
+      ...unmet(egress),
+      ...certificateFindings(node.policies.documents(), clock.wall()),
+    ],
     eventsAfter: (seq) => reportedAfter(events, seq),
     validityOf: certificateOf,
     isShutOut: (instance) =>

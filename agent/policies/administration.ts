@@ -417,6 +417,7 @@ export class PolicyAdministration {
       },
       service: (service) => services.get(service),
       view: this.#seams.view(),
+      wallMs: this.#seams.wall(),
       hostsOf: ({ namespace, name }) => {
         const agents = this.#seams
           .gatewayAgents()

@@ -1,7 +1,14 @@
 /** `grapevine access suggest`: writes policies that admit the current callers. */
+
+import type { Report } from "../../agent/audit/report.ts";
 import type { CallerList } from "../../agent/observe/caller-search.ts";
-import type { Command } from "../command.ts";
+import { listNames } from "../../observe/format.ts";
+import type { Call, Command } from "../command.ts";
 import { print } from "../output.ts";
+import { warn } from "../policy-files.ts";
+
+const REPORT_TIMEOUT_MS = 120_000;
+const NAMED_MAX = 10;
 
 export const command: Command = {
   path: ["access", "suggest"],
@@ -24,6 +31,7 @@ export const command: Command = {
       const who = silent.join(", ");
       call.terminal.err(`grapevine: warning: no answer from ${who}; callers may be missing\n`);
     }
+    await warnOfGaps(call, namespace, { callers, silent });
     const policies = suggestPolicies(callers);
     if (policies.length === 0) {
       const remedy = `try \`grapevine access default-deny ${namespace} --dry-run\` and wait for calls`;
@@ -32,3 +40,46 @@ export const command: Command = {
     return print(call, policies, () => policies.map((policy) => stringify(policy)).join("---\n"));
   },
 };
+
+/** Agents forget their callers when they restart, but the daily totals remain. */
+async function warnOfGaps(
+  call: Call,
+  namespace: string,
+  { callers, silent }: CallerList,
+): Promise<void> {
+  const path = `/v1/report?namespace=${encodeURIComponent(namespace)}`;
+  const report = await call
+    .agent()
+    .request("GET", path, { timeoutMs: REPORT_TIMEOUT_MS })
+    .catch((error: Error) => error);
+  if (report instanceof Error) {
+    warn(
+      call,
+      `cannot compare with the daily totals, so callers may be missing: ${report.message}`,
+    );
+    return;
+  }
+  const { calls, evidence } = report as Report;
+  const absent = evidence.filter(({ agent, since }) => since === "" && !silent.includes(agent));
+  if (absent.length > 0) {
+    const who = listNames(
+      absent.map(({ agent }) => agent),
+      NAMED_MAX,
+    );
+    warn(call, `the callers of instances on ${who} are unknown, and may be missing`);
+  }
+  const seen = new Set(callers.map(({ service, caller }) => `${caller} to ${service}`));
+  const earlier = calls
+    .filter(
+      ({ service, admitted, wouldRefuse }) =>
+        service.startsWith(`${namespace}/`) && admitted + wouldRefuse > 0,
+    )
+    .map(({ service, caller }) => `${caller} to ${service}`)
+    .filter((pair) => !seen.has(pair));
+  if (earlier.length > 0) {
+    warn(
+      call,
+      `not included, because they last called before an agent's restart: ${listNames(earlier, NAMED_MAX)}`,
+    );
+  }
+}

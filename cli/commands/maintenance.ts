@@ -2,9 +2,11 @@
  * `grapevine maintenance`: starts or ends the maintenance of this host or of an instance on it.
  */
 import type { OutOfService } from "../../agent/registrations/maintenance.ts";
+import { instanceName, listNames } from "../../observe/format.ts";
 import { type Call, type Command, usageError } from "../command.ts";
 import { INSTANCE_FLAG, onlyInstance } from "../only-instance.ts";
 import { print } from "../output.ts";
+import { warn } from "../policy-files.ts";
 import { readInstanceId } from "../registration-flags.ts";
 import { readServiceName, shortName } from "../service-names.ts";
 
@@ -41,7 +43,7 @@ export const command: Command = {
     const agent = call.agent();
     if (state === "off") {
       const answer = await agent.request("DELETE", PATH, { body: place });
-      return print(call, answer, () => `${what} is back in service\n`);
+      return showEnd(call, answer as Ended, what);
     }
     const reason = call.values.one("reason");
     const body = { ...place, ...(reason === undefined ? {} : { reason }) };
@@ -51,6 +53,26 @@ export const command: Command = {
     return print(call, answer, () => `${what} is in maintenance; ${rest}\n`);
   },
 };
+
+/** Agents of earlier releases tell neither. */
+interface Ended {
+  readonly wasInMaintenance?: boolean;
+  readonly remaining?: readonly OutOfService[];
+}
+
+function showEnd(call: Call, answer: Ended, what: string): number {
+  const { wasInMaintenance = true, remaining = [] } = answer;
+  const names = remaining.map(({ service, instance }) =>
+    service === null ? "this host" : instanceName(service, instance ?? ""),
+  );
+  if (!wasInMaintenance) warn(call, `${what} was not in maintenance, so nothing has changed`);
+  if (names.length > 0) warn(call, `still in maintenance: ${listNames(names)}`);
+  const isHostOut = remaining.some(({ service }) => service === null);
+  return print(call, answer, () => {
+    if (isHostOut) return `${what} gets no requests until the maintenance of this host ends\n`;
+    return wasInMaintenance ? `${what} is back in service\n` : `${what} was not in maintenance\n`;
+  });
+}
 
 async function placeOf(call: Call) {
   const [, name] = call.positionals;

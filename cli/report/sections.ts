@@ -99,7 +99,7 @@ const LAYOUTS: { readonly [Name in SectionName]: Layout<Name> } = {
   },
   evidence: {
     title: "Evidence",
-    note: "Each agent keeps its own totals. Those of a host that has been removed from the mesh are gone.",
+    note: "Each agent keeps its own totals. Those of a host that has been removed from the mesh are gone, and it is listed here.",
     columns: {
       agent: "Agent",
       since: "Counts since",

@@ -1,7 +1,7 @@
 /** Small components that all views share. */
 import { type ComponentChildren, Fragment } from "preact";
 import { useState } from "preact/hooks";
-import type { Finding, Level, Signals } from "../../observe/contract.ts";
+import { CRITICAL_ERRORS, type Finding, type Level, type Signals } from "../../observe/contract.ts";
 import { formatClock, formatDuration, formatRate, formatShare } from "../../observe/format.ts";
 
 const WORDS: Readonly<Record<Level, string>> = {
@@ -23,6 +23,18 @@ export function State({ level, text }: { readonly level: Level; readonly text?: 
       {text === "" ? <span class="hidden">{WORDS[level]}: </span> : (text ?? WORDS[level])}
     </span>
   );
+}
+
+/** Too few failed requests for a finding are still no sign of health. */
+export function ServiceState({
+  level,
+  signals,
+}: {
+  readonly level: Level;
+  readonly signals: Signals;
+}) {
+  const isDoubtful = level === "ok" && signals.errors >= CRITICAL_ERRORS;
+  return isDoubtful ? <State level="warning" text="some failed" /> : <State level={level} />;
 }
 
 export function Copyable({

@@ -4,7 +4,7 @@ import type { Overview as Answer, Change, Finding, ServiceRow } from "../../obse
 import { formatClock, listNames, plural, shortService } from "../../observe/format.ts";
 import { useAnswer } from "../answers.ts";
 import { focus } from "../focus.ts";
-import { Panel, Remedy, Scroll, SignalCells, State } from "../parts/basics.tsx";
+import { Panel, Remedy, Scroll, ServiceState, SignalCells, State } from "../parts/basics.tsx";
 import { Spark } from "../parts/chart.tsx";
 import { Graph } from "../parts/graph.tsx";
 import { endOf } from "../parts/time-bar.tsx";
@@ -204,7 +204,7 @@ function ServiceLine({ service, at, cursor }: LineProps) {
       </td>
       <td>
         {passesOn === null ? (
-          <State level={level} />
+          <ServiceState level={level} signals={signals} />
         ) : (
           <span class="quiet">
             errors from <a href={linkTo(`service/${passesOn}`, at)}>{shortService(passesOn)}</a>

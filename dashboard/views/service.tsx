@@ -17,7 +17,16 @@ import {
 } from "../../observe/format.ts";
 import { useAnswer } from "../answers.ts";
 import { ActorHosts } from "../parts/actor-hosts.tsx";
-import { Empty, levelOf, Notice, Panel, Scroll, SignalCells, State } from "../parts/basics.tsx";
+import {
+  Empty,
+  levelOf,
+  Notice,
+  Panel,
+  Scroll,
+  ServiceState,
+  SignalCells,
+  State,
+} from "../parts/basics.tsx";
 import { Chart, smooth } from "../parts/chart.tsx";
 import { Methods } from "../parts/methods.tsx";
 import { linkTo } from "../place.ts";
@@ -50,7 +59,7 @@ export function Service({ service, ...shared }: ViewProps & { readonly service: 
     <div class="service">
       <header class="title">
         <h1>{row.name}</h1>
-        <State level={row.level} />
+        <ServiceState level={row.level} signals={row.signals} />
         <a href={linkTo("requests", shared.at, row.key)}>Requests that failed or were slow</a>
         <span class="quiet">
           {[row.key.split("/")[0], protocol, plural(instances.length, "instance")]

@@ -88,7 +88,7 @@ function describeConditions(lists: Record<string, readonly string[] | null | und
 }
 
 /** `caller`: "shop/orders" or "node:web-17", as in rules. */
-export function matchesCaller({ from }: AccessRule, caller: string): boolean {
+export function matchesCaller({ from }: Pick<AccessRule, "from">, caller: string): boolean {
   if (from === undefined) return true;
   const isNode = caller.startsWith("node:");
   return from.some((pattern) => {

@@ -1,7 +1,10 @@
 /** The status of policies attached to services, in the format of Gateway API. */
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
+import type { MeshView } from "../../core/view.ts";
 import { type Condition, dated } from "../documents/condition.ts";
+import { EXTERNAL_HOST_KIND } from "../documents/external-hosts.ts";
+import { attachmentOf } from "../documents/kinds.ts";
 import { groupedBy } from "../documents/policy-index.ts";
 import { ACTOR_KIND, targetOf, targetRefsOf, targetsOf } from "../documents/targets.ts";
 import { compareAge } from "./settings.ts";
@@ -41,6 +44,28 @@ export function attachedStatus(
     };
   });
   return { ancestors };
+}
+
+const declaredIn = groupedBy(({ kind, namespace }) =>
+  kind === "Service" || kind === EXTERNAL_HOST_KIND ? [namespace] : [],
+);
+const offeredNamespaces = new WeakMap<MeshView["services"], ReadonlySet<string>>();
+
+/** A policy for a whole namespace is accepted before its first service exists, but so is a mistyped one. */
+export function emptyNamespace(
+  document: PolicyDocument,
+  { services }: MeshView,
+  documents: readonly PolicyDocument[],
+): Condition[] {
+  if (attachmentOf(document) === undefined || targetRefsOf(document).length > 0) return [];
+  const { namespace } = document;
+  const offered =
+    offeredNamespaces.get(services) ??
+    new Set([...services.keys()].map((key) => key.slice(0, key.indexOf("/"))));
+  offeredNamespaces.set(services, offered);
+  if (offered.has(namespace) || declaredIn(documents, namespace).length > 0) return [];
+  const message = `no agent offers a service in the namespace ${namespace}, and no Service declares one, so the policy applies to nothing`;
+  return [{ type: "Effective", status: "False", reason: "TargetNotFound", message }];
 }
 
 function judge(

@@ -51,6 +51,18 @@ describe("the verdict", () => {
     expect(mesh.answers().verdict.headline).toBe("The mesh is healthy");
   });
 
+  it("does not call it health if all requests to a quiet service fail, beside a busy one", () => {
+    mesh = new SimulatedMesh(NODES, [...SERVICES, { name: "mail", nodes: NODES }]);
+    mesh.run(60, 20);
+    mesh.call("default/web", "mail", "fra-1", () => ({ status: 500 }));
+    mesh.run(5, 20);
+    expect(mesh.answers().verdict).toMatchObject({
+      level: "ok",
+      headline: "Some requests have failed",
+      summary: expect.stringContaining("Failed requests: 1 of 1 to mail."),
+    });
+  });
+
   it("names a slow instance within ten seconds, and since when it is slow", () => {
     const since = mesh.nowMs;
     mesh.run(10, 20, at("cart-ams-1", { latencyMs: 300 }));

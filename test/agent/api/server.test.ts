@@ -273,9 +273,12 @@ describe("commands", () => {
     expect([on.status, on.json]).toEqual([200, { ...place, reason: "disk", inFlight: 2 }]);
     const host = { service: null, instance: null };
     expect((await put("/v1/maintenance", {})).json).toEqual({ ...host, reason: "", inFlight: 2 });
-    expect((await remove("/v1/maintenance", place)).json).toEqual(place);
-    expect((await remove("/v1/maintenance?service=web&instance=one")).json).toEqual(place);
-    expect((await remove("/v1/maintenance")).json).toEqual(host);
+    expect((await remove("/v1/maintenance", place)).json).toMatchObject(place);
+    expect((await remove("/v1/maintenance?service=web&instance=one")).json).toMatchObject(place);
+    expect((await remove("/v1/maintenance")).json).toMatchObject({
+      ...host,
+      wasInMaintenance: true,
+    });
     expect(fake.state.calls).toEqual([
       "maintenance on default/web one disk",
       "maintenance on null null ",
