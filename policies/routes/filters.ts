@@ -12,6 +12,7 @@ import type {
   RequestMirror,
   RequestRedirect,
 } from "./specs.ts";
+import { Split } from "./split.ts";
 
 export interface Filters {
   /** Set if a filter cannot be applied. Requests then fail, because filters must not be skipped. */
@@ -80,24 +81,19 @@ function withEncodedPath<Spec extends { readonly path?: PathModifier }>(spec: Sp
   return { ...spec, path };
 }
 
-/** Selects an exact share of the requests, starting at a random position. */
+/** Selects an exact share of the requests. */
 class Mirror {
   readonly to: Backend;
-  readonly #numerator: number;
-  readonly #denominator: number;
-  #sum: number;
+  readonly #split: Split<boolean>;
 
   constructor(to: Backend, { percent, fraction }: RequestMirror, random: Random) {
+    const copied = fraction?.numerator ?? percent ?? 100;
+    const all = fraction?.denominator ?? 100;
     this.to = to;
-    this.#numerator = fraction?.numerator ?? percent ?? 100;
-    this.#denominator = fraction?.denominator ?? 100;
-    this.#sum = random.below(this.#denominator);
+    this.#split = new Split([true, false], [copied, all - copied], random);
   }
 
   takesNext(): boolean {
-    this.#sum += this.#numerator;
-    if (this.#sum < this.#denominator) return false;
-    this.#sum -= this.#denominator;
-    return true;
+    return this.#split.next() === true;
   }
 }
