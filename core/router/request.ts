@@ -79,7 +79,11 @@ const SERVER_ERROR = 500;
 const TUNNEL_HEAD: ResponseHead = { status: 200, reason: "", headers: NO_FIELDS, body: "chunked" };
 
 /** Of answers that a route gives instead of an instance. */
-const CODES: Readonly<Record<number, RequestErrorCode>> = { 404: "no_route", 421: "misdirected" };
+const CODES: Readonly<Record<number, RequestErrorCode>> = {
+  400: "bad_request",
+  404: "no_route",
+  421: "misdirected",
+};
 
 const NOBODY: Caller = { onInform() {}, onReply() {}, onBody() {}, onFail() {}, onRoom() {} };
 const opening = blankOpening();

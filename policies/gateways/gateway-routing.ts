@@ -16,6 +16,7 @@ import { PolicyIndex } from "../documents/policy-index.ts";
 import { gatewaySecretOf } from "../egress/client-secret.ts";
 import { backendOf, type ResolveBackend } from "../routes/backends.ts";
 import { isRoute, Route } from "../routes/route.ts";
+import { guardSpellings } from "../routes/spellings.ts";
 import { answerNothing, previewNothing, type RuleTable, routeTable } from "../routes/table.ts";
 import { attach, parentOf } from "./attachment.ts";
 import type { ClientCheck } from "./client-certificates.ts";
@@ -49,8 +50,7 @@ interface OpenListener {
 /** Where the requests for a host go. */
 interface HostPlace {
   readonly listener: Listener | undefined;
-  /** In order of precedence. */
-  readonly tables: readonly RuleTable[];
+  readonly table: RouteTable;
 }
 
 const MISDIRECTED: DirectAnswer = {
@@ -61,8 +61,9 @@ const MISDIRECTED: DirectAnswer = {
   message: "the connection was opened for another host",
 };
 
+/** Backends ignore a final dot, so it must not lead past the rules of the host. */
 function hostOf(authority: string): string {
-  return authority.replace(/:[0-9]*$/, "").toLowerCase();
+  return authority.replace(/\.?(?::[0-9]*)?$/, "").toLowerCase();
 }
 
 const WIRES = { HTTP: "HTTP", HTTPS: "TLS", TLS: "TLS", TCP: "TCP" } as const;
@@ -76,7 +77,7 @@ class PortTable implements RouteTable {
   readonly #listeners: readonly OpenListener[];
   /** By authority, so that a request does not search all hostnames. */
   readonly #placeOf = memoize((authority) => this.#findPlace(hostOf(authority)));
-  readonly #listenerOfServer = memoize((name) => this.#listenerFor(name));
+  readonly #listenerOfServer = memoize((name) => this.#listenerFor(hostOf(name)));
 
   constructor(listeners: readonly OpenListener[]) {
     this.#listeners = listeners.toSorted((one, other) =>
@@ -86,21 +87,11 @@ class PortTable implements RouteTable {
 
   decide(request: RoutedRequest): RouteDecision {
     if (this.#isMisdirected(request)) return MISDIRECTED;
-    for (const table of this.#placeOf(request.authority).tables) {
-      const decision = table.decideMatched(request);
-      if (decision !== undefined) return decision;
-    }
-    return answerNothing(request);
+    return this.#placeOf(request.authority).table.decide(request);
   }
 
   preview(request: RoutedRequest): RoutePreview {
-    const decidedBy: string[] = [];
-    for (const table of this.#placeOf(request.authority).tables) {
-      const preview = table.preview(request);
-      decidedBy.push(...preview.decidedBy);
-      if (preview.rule !== null) return { ...preview, decidedBy };
-    }
-    return previewNothing(decidedBy);
+    return this.#placeOf(request.authority).table.preview(request);
   }
 
   /**
@@ -127,8 +118,31 @@ class PortTable implements RouteTable {
       .flatMap(({ hosts }) => hosts.filter((each) => hostFits(each.host, host)))
       .sort((one, other) => compareHosts(one.host, other.host))
       .map(({ table }) => table);
-    return { listener: best, tables };
+    return { listener: best, table: guardSpellings(firstMatchOf(tables), tables) };
   }
+}
+
+/** `tables`: in order of precedence. */
+function firstMatchOf(tables: readonly RuleTable[]): RouteTable {
+  return {
+    kind: "http",
+    decide(request) {
+      for (const table of tables) {
+        const decision = table.decideMatched(request);
+        if (decision !== undefined) return decision;
+      }
+      return answerNothing(request);
+    },
+    preview(request) {
+      const decidedBy: string[] = [];
+      for (const table of tables) {
+        const preview = table.preview(request);
+        decidedBy.push(...preview.decidedBy);
+        if (preview.rule !== null) return { ...preview, decidedBy };
+      }
+      return previewNothing(decidedBy);
+    },
+  };
 }
 
 export function gatewayPorts(
@@ -218,6 +232,8 @@ function namingGateway(table: RuleTable, { namespace, name }: PolicyDocument): R
     decision.kind === "forward" ? { ...decision, gateway } : decision;
   return {
     kind: table.kind,
+    hasClosedRule: table.hasClosedRule,
+    ruleFor: (request, reading) => table.ruleFor(request, reading),
     decide: (request) => named(table.decide(request)),
     decideMatched: (request) => {
       const decision = table.decideMatched(request);

@@ -6,7 +6,8 @@
  * matches that require a header or query parameter are indexed by its value.
  */
 
-import { asciiTarget, decodedText } from "../../core/http/syntax.ts";
+import { asciiTarget, decodedText, targetText } from "../../core/http/syntax.ts";
+import { decodedPath } from "../access/path-readings.ts";
 import { compilePattern, type Pattern } from "../documents/pattern.ts";
 import {
   type Condition,
@@ -192,31 +193,38 @@ export class HttpMatches {
   readonly #patterns: Entry[] = [];
   /** The length of the longest prefix. */
   #lengthMax = 0;
+  readonly #isDecoded: boolean;
 
-  /** `ranked`: sorted by compareHttpMatches, and then by the precedence of their rules. */
-  constructor(ranked: readonly HttpMatch[]) {
+  /**
+   * `ranked`: sorted by compareHttpMatches, and then by the precedence of their rules. `isDecoded`: it
+   * is asked about paths without escapes.
+   */
+  constructor(ranked: readonly HttpMatch[], isDecoded = false) {
+    this.#isDecoded = isDecoded;
     for (const [rank, match] of ranked.entries()) {
       if (match.pattern !== undefined) {
         this.#patterns.push({ rank, match });
         continue;
       }
       const buckets = match.isExact ? this.#exact : this.#prefixes;
-      const bucket = buckets.get(match.path) ?? new Bucket();
-      buckets.set(match.path, bucket);
+      const decoded = isDecoded ? decodedPath(match.path) : match.path;
+      const path = match.isExact ? decoded : normalPrefix(decoded);
+      const bucket = buckets.get(path) ?? new Bucket();
+      buckets.set(path, bucket);
       bucket.add({ rank, match });
-      if (!match.isExact) this.#lengthMax = Math.max(this.#lengthMax, match.path.length);
+      if (!match.isExact) this.#lengthMax = Math.max(this.#lengthMax, path.length);
     }
   }
 
   /** Returns the rank of the next match after `after`; -1 if there is none. */
   find(facts: RequestFacts, after = -1): number {
     // Exact paths and prefixes are written with escapes.
-    const path = asciiTarget(facts.path);
+    const path = this.#isDecoded ? facts.path : asciiTarget(facts.path);
     const text = path === facts.path ? path : decodedText(facts.path);
     const exact = this.#exact.get(path)?.find(facts, after) ?? -1;
     if (exact >= 0) return exact;
     for (const { rank, match } of this.#patterns) {
-      if (rank > after && fits(match, facts) && match.pattern?.fits(text) === true) return rank;
+      if (rank > after && fits(match, facts) && this.#fitsPattern(match, text)) return rank;
     }
     let end = path.length;
     if (end > this.#lengthMax + 1) end = path.lastIndexOf("/", this.#lengthMax);
@@ -228,5 +236,11 @@ export class HttpMatches {
       if (end <= 0) return -1;
       end = path.lastIndexOf("/", end - 1);
     }
+  }
+
+  /** An expression may spell a character either way. */
+  #fitsPattern({ pattern }: HttpMatch, path: string): boolean {
+    if (pattern?.fits(path) === true) return true;
+    return this.#isDecoded && pattern?.fits(targetText(path)) === true;
   }
 }

@@ -11,13 +11,14 @@ export class RequestFacts {
   readonly #target: string;
   #query: Map<string, string> | undefined;
 
-  constructor(request: RoutedRequest) {
+  /** `path` replaces that of the request. */
+  constructor(request: RoutedRequest, path?: string) {
     this.request = request;
     const fragment = request.target.indexOf("#");
     const target = fragment < 0 ? request.target : request.target.slice(0, fragment);
     this.#target = target;
     this.#mark = target.indexOf("?");
-    this.path = this.#mark < 0 ? target : target.slice(0, this.#mark);
+    this.path = path ?? (this.#mark < 0 ? target : target.slice(0, this.#mark));
   }
 
   /** Returns a header by its lower-case name. Multiple lines are joined to one list. */

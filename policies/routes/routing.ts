@@ -17,6 +17,7 @@ import { DeclaredHosts } from "../egress/declared-hosts.ts";
 import { backendsOf, declarationOf, declareServices, isService } from "../services/declarations.ts";
 import { isRoute, ROUTE_KINDS, Route } from "./route.ts";
 import type { ServiceSpec } from "./specs.ts";
+import { guardSpellings } from "./spellings.ts";
 import { TABLES } from "./table.ts";
 
 interface Attachment {
@@ -54,7 +55,8 @@ class PortTables {
       .map(({ route }) => route)
       .filter((each) => each.document.kind === kind);
     for (const route of routes) this.routes.add(route);
-    return TABLES[kind]([...new Set(routes)], random);
+    const table = TABLES[kind]([...new Set(routes)], random);
+    return guardSpellings(table, [table]);
   }
 }
 

@@ -32,6 +32,8 @@ interface Share {
 export class Rule {
   /** Such as "HTTPRoute shop/orders, rule canary". */
   readonly title: string;
+  /** Why requests that match it must not reach a backend; undefined for an ordinary rule. */
+  readonly closedBy: string | undefined;
   readonly #filters: Filters;
   /** Including those without weight, whose sessions continue. */
   readonly #backends: readonly Share[];
@@ -61,6 +63,11 @@ export class Rule {
     this.#services = shares.flatMap(({ backend }, at) =>
       backend === undefined || weights[at] === 0 ? [] : backend.service,
     );
+    const used = shares.filter((_, at) => weights[at] !== 0).map(({ filters }) => filters);
+    const all = [this.#filters, ...used];
+    const leadsOn = this.#services.length > 0 || all.some((each) => each?.redirect !== undefined);
+    const problem = all.find((each) => each?.problem !== undefined)?.problem;
+    this.closedBy = problem ?? (leadsOn ? undefined : "it has no backend");
   }
 
   /** Describes what `decide` would do, without advancing the traffic split. */

@@ -32,6 +32,7 @@ import { RequestFacts } from "./request-facts.ts";
 import { compareRoutes, type Route } from "./route.ts";
 import { Rule } from "./rule.ts";
 import type { GrpcRuleSpec, HttpRuleSpec } from "./specs.ts";
+import type { RuleFinder } from "./spellings.ts";
 
 /** The number of matches checked to find the next-best rule; a single rule may have many. */
 const NEXT_BEST_TRIES = 8;
@@ -55,27 +56,33 @@ interface Explanations<Match> {
 }
 
 /** A table that can report whether any of its rules matches a request. */
-export interface RuleTable extends RouteTable {
+export interface RuleTable extends RouteTable, RuleFinder {
   /** Undefined if no rule matches. */
   decideMatched(request: RoutedRequest): RouteDecision | undefined;
 }
 
 class MatchTable<Match extends { readonly headers: readonly Condition[] }> implements RuleTable {
   readonly kind = "http";
+  readonly hasClosedRule: boolean;
   readonly #shownHeaders: readonly string[];
   /** Set if a single rule matches all requests, and the note never varies. */
   readonly #onlyNote: RouteNote | undefined;
   readonly #ranked: readonly Competitor<Match>[];
   readonly #matcher: Matcher;
+  readonly #matcherOf: (isDecoded: boolean) => Matcher;
+  /** Only hosts with a closed rule need it. */
+  #decodedMatcher: Matcher | undefined;
   readonly #explanations: Explanations<Match>;
 
   constructor(
     ranked: readonly Competitor<Match>[],
-    matcher: Matcher,
+    matcherOf: (isDecoded: boolean) => Matcher,
     explanations: Explanations<Match>,
   ) {
     this.#ranked = ranked;
-    this.#matcher = matcher;
+    this.hasClosedRule = ranked.some(({ rule }) => rule.closedBy !== undefined);
+    this.#matcher = matcherOf(false);
+    this.#matcherOf = matcherOf;
     this.#explanations = explanations;
     const names = ranked.flatMap(({ match }) => match.headers.map(({ name }) => name));
     this.#shownHeaders = [...new Set(names)].filter((name) => !SECRET.includes(name));
@@ -95,6 +102,13 @@ class MatchTable<Match extends { readonly headers: readonly Condition[] }> imple
     const rank = this.#matcher.find(facts);
     const winner = this.#ranked[rank];
     return winner?.rule.decide(facts, winner.prefix, this.#noteOf(winner, rank, facts));
+  }
+
+  ruleFor(request: RoutedRequest, reading?: string): Rule | undefined {
+    const facts = new RequestFacts(request, reading);
+    if (reading === undefined) return this.#ranked[this.#matcher.find(facts)]?.rule;
+    this.#decodedMatcher ??= this.#matcherOf(true);
+    return this.#ranked[this.#decodedMatcher.find(facts)]?.rule;
   }
 
   preview(request: RoutedRequest): RoutePreview {
@@ -218,7 +232,8 @@ function httpTable(
       return { match, prefix: match.path };
     }),
   ).sort((one, other) => compareHttpMatches(one.match, other.match));
-  return new MatchTable(ranked, new HttpMatches(ranked.map(({ match }) => match)), {
+  const matches = ranked.map(({ match }) => match);
+  return new MatchTable(ranked, (isDecoded) => new HttpMatches(matches, isDecoded), {
     reason: reasonOf,
     mismatch: mismatchOf,
   });
@@ -234,7 +249,7 @@ function grpcTable(
       return { match: readGrpcMatch(spec), prefix: "" };
     }),
   ).sort((one, other) => compareGrpcMatches(one.match, other.match));
-  return new MatchTable(ranked, new GrpcMatches(ranked.map(({ match }) => match)), {
+  return new MatchTable(ranked, () => new GrpcMatches(ranked.map(({ match }) => match)), {
     reason: reasonOfGrpc,
     mismatch: mismatchOfGrpc,
   });
@@ -271,6 +286,9 @@ function streamTable(
   const decide = (request: RoutedRequest) => rule.decide(new RequestFacts(request), "", note);
   return {
     kind: "stream",
+    // A connection has no path to spell.
+    hasClosedRule: false,
+    ruleFor: () => rule,
     decide,
     decideMatched: decide,
     preview: (request) => {
