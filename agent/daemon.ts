@@ -1,7 +1,7 @@
 /**
  * `grapevine agent`: starts an agent, prints one line when it is ready, and runs until it has left
  * the mesh. SIGTERM, SIGINT and `grapevine leave` are equivalent; a second signal exits
- * immediately.
+ * immediately. SIGHUP reloads the configuration, and SIGUSR1 reopens the access log.
  */
 import { flushCompileCache } from "node:module";
 import { parentLink } from "../transport/capture/parent-link.ts";
@@ -92,14 +92,25 @@ function listenToSignals(agent: Agent, log: Log): void {
         log.root.error(`cannot reload the configuration: ${(error as Error).message}`),
     );
   };
+  const reopenLog = () => {
+    const { observation, config } = agent.parts;
+    try {
+      observation.accessLog.open(config.accessLog);
+      if (config.accessLog !== undefined) log.root.info("SIGUSR1: reopened the access log");
+    } catch (error) {
+      log.root.error(`cannot reopen the access log: ${(error as Error).message}`);
+    }
+  };
   // A service manager may signal both the agent and its parent, so only the parent's signals are counted.
   for (const signal of ["SIGTERM", "SIGINT"] as const) {
     process.on(signal, () => leave(signal, parent === undefined && agent.isLeaving));
   }
   process.on("SIGHUP", onHangUp);
+  process.on("SIGUSR1", reopenLog);
   let passedOn = 0;
   parent?.onSignal((signal) => {
     if (signal === "SIGHUP") return onHangUp();
+    if (signal === "SIGUSR1") return reopenLog();
     passedOn += 1;
     leave(signal, passedOn > 1);
   });

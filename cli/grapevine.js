@@ -16,6 +16,8 @@ if (major < 24) {
   );
   process.exit(1);
 }
+// Without a listener, this signal opens Node's inspector, through which any local user could run code.
+process.on("SIGUSR1", () => {});
 // As soon as an agent is busy, V8 reserves 100 MB more for new objects, and never returns them. It reads
 // the limit only when it starts, so the agent replaces its process, which keeps its id. Sockets from systemd,
 // a channel to its parent and the port of a debugger would be lost. A failure would abort the process.
@@ -35,6 +37,10 @@ if (
     [process.execPath, "--max-semi-space-size=16"].concat(process.execArgv, process.argv.slice(1)),
     process.env,
   );
+}
+// The signal may have come while Node was starting.
+if (process.argv[2] === "agent" && process.features.inspector && !/--inspect/.test(flags)) {
+  setImmediate(() => process.getBuiltinModule("node:inspector").close());
 }
 Promise.all([import("node:fs"), import("node:module"), import("node:url")])
   .then(([fs, module, url]) => {
