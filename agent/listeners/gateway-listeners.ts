@@ -2,7 +2,6 @@
  * The listeners of Gateways in one thread. They continue with the newest routes and certificates,
  * and are replaced without closing their port if its protocol changes.
  */
-import { X509Certificate } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { GrapevineError } from "../../core/errors.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
@@ -23,6 +22,7 @@ import {
 import { WildcardPorts } from "../../transport/http/wildcard-ports.ts";
 import { openTlsSecret, type TlsSecret } from "../policies/secrets.ts";
 import { Sequencer } from "../sequencer.ts";
+import { certificatesFor } from "./certificate-choice.ts";
 
 /** The agent, as the reader of the Secrets that are encrypted for it. */
 export interface SecretReader {
@@ -132,17 +132,17 @@ export class GatewayListeners {
       mode,
       tcpMode,
       clientCertificates: clientCheck,
-      certificateFor: (server) => this.#certificate(settings.port, server),
+      certificateFor: (server) => this.#certificates(settings.port, server),
       endFor: (server) => settings.port.streams.endFor(server),
     });
   }
 
-  #certificate(port: GatewayPort, name: string): TlsSecret | undefined {
+  #certificates(port: GatewayPort, name: string): readonly TlsSecret[] {
     const certificates = port.certificates
       .filter(({ host }) => name === "" || hostFits(host, name))
       .flatMap(({ secrets }) => secrets)
       .flatMap((secret) => this.#read(secret) ?? []);
-    return bestFor(name, certificates);
+    return certificatesFor(name, certificates);
   }
 
   #read(key: string): TlsSecret | undefined {
@@ -164,19 +164,4 @@ export class GatewayListeners {
 /** Whether an open listener can adopt the new settings: it reads all others for each connection. */
 function canContinue(open: GatewayPort, wanted: GatewayPort): boolean {
   return open.wire === wanted.wire && isDeepStrictEqual(open.clientCheck, wanted.clientCheck);
-}
-
-/** The certificate that names the host most precisely; the first if none does. */
-function bestFor(host: string, certificates: readonly TlsSecret[]): TlsSecret | undefined {
-  let [best] = certificates;
-  if (certificates.length < 2 || host === "") return best;
-  let length = 0;
-  for (const each of certificates) {
-    const named = new X509Certificate(each.cert).checkHost(host) ?? "";
-    // "*.example.org" is shorter than any host that it matches.
-    if (named.length <= length) continue;
-    length = named.length;
-    best = each;
-  }
-  return best;
 }

@@ -10,8 +10,11 @@ interface KeyPair {
   readonly key: string;
 }
 
-/** Undefined if there is none. `host` is "" for clients that send no name, as when they dial an address. */
-export type CertificateFor = (host: string) => KeyPair | undefined;
+/**
+ * At most one for each type of key. `host` is "" for clients that send no name, as when they dial an
+ * address.
+ */
+export type CertificateFor = (host: string) => readonly KeyPair[] | KeyPair | undefined;
 
 /** Whose certificates clients have to show. */
 export interface ClientCertificates {
@@ -50,11 +53,13 @@ export function secureServer(
     rejectUnauthorized: clients?.isOptional === false,
     ALPNCallback: ({ servername, protocols }) => selectProtocol(endOf(servername), protocols),
   };
-  // Each certificate has a server of its own, because an SNICallback loses the selected protocol
+  // Each set of certificates has a server of its own, because an SNICallback loses the selected protocol
   // (ALPN) when the client has to repeat its hello (HelloRetryRequest).
   const servers = new Map<string, Server>();
-  const serverFor = ({ cert, key }: KeyPair): Server => {
-    const known = servers.get(cert);
+  const serverFor = (pairs: readonly KeyPair[]): Server => {
+    const cert = pairs.map((pair) => pair.cert);
+    const key = pairs.map((pair) => pair.key);
+    const known = servers.get(cert.join(""));
     if (known !== undefined) return known;
     // Drops the servers of certificates that have been renewed.
     if (servers.size >= SERVERS_MAX) servers.clear();
@@ -62,13 +67,13 @@ export function secureServer(
       onSecure(socket, endOf(socket.servername)),
     );
     server.on("tlsClientError", (_error, socket) => socket.destroy());
-    servers.set(cert, server);
+    servers.set(cert.join(""), server);
     return server;
   };
   return (socket, host) => {
-    const pair = certificateFor(host.toLowerCase());
-    if (pair === undefined) socket.destroy();
-    else serverFor(pair).emit("connection", socket);
+    const pairs = [certificateFor(host.toLowerCase()) ?? []].flat();
+    if (pairs.length === 0) socket.destroy();
+    else serverFor(pairs).emit("connection", socket);
   };
 }
 
