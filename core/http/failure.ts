@@ -52,6 +52,11 @@ export function encodeFailure(
   return asked?.isHead === true ? `${text}\r\n` : `${text}\r\n${body}`;
 }
 
+/** The length of the body in the result of `encodeFailure`. */
+export function failureBodyBytes(error: GrapevineError, isHead: boolean): number {
+  return isHead ? 0 : toAscii(error.message).length + "\n".length;
+}
+
 /** Reduces a message, which may contain remote input, to one line of visible ASCII. */
 function toAscii(message: string): string {
   const line = message

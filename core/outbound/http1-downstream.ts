@@ -13,7 +13,7 @@
 import { latin1, memory, SCRATCH, SCRATCH_BYTES, writeText } from "../bytes/arena.ts";
 import { GrapevineError, type RequestErrorCode } from "../errors.ts";
 import { BODY_CHUNKED, BODY_SIZED, BodyReader } from "../http/body.ts";
-import { encodeFailure } from "../http/failure.ts";
+import { encodeFailure, failureBodyBytes } from "../http/failure.ts";
 import { head, MORE, REFUSED } from "../http/head.ts";
 import { SWITCHING_PROTOCOLS } from "../http/message.ts";
 import { parseRequest } from "../http/parse.ts";
@@ -234,6 +234,10 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
     this.#hasMoved = true;
     if (this.#tunnel !== undefined) this.#tunnel.onBody(word, at, end);
     else this.#onWritten(this.#reply?.goOn(word, at, end) === true, word, end - at);
+  }
+
+  failureBytes(error: GrapevineError): number {
+    return this.#reply === undefined ? 0 : failureBodyBytes(error, this.#reply.isHead);
   }
 
   onFail(error: GrapevineError): void {

@@ -16,7 +16,7 @@ import { ByteQueue } from "../bytes/byte-queue.ts";
 import { GrapevineError } from "../errors.ts";
 import { isWorthInforming } from "../http/answer-framing.ts";
 import { BODY_NONE, BODY_TUNNEL, BodyReader } from "../http/body.ts";
-import { encodeFailure } from "../http/failure.ts";
+import { encodeFailure, failureBodyBytes } from "../http/failure.ts";
 import { removeFields, section } from "../http/field-lines.ts";
 import { head, REFUSED } from "../http/head.ts";
 import { parseCarriedTrailers, parseRequest, parseTrailers } from "../http/parse.ts";
@@ -247,6 +247,10 @@ export class Http2Request implements Caller, StreamHandler {
   #endWith(at: number, end: number): void {
     if (this.#unanswered.chunks.length === 0) this.#writeEnd(at, end);
     else this.#unanswered.end = memory.slice(at, end);
+  }
+
+  failureBytes(error: GrapevineError): number {
+    return this.#isGrpc ? 0 : failureBodyBytes(error, this.#isHead);
   }
 
   onFail(error: GrapevineError): void {

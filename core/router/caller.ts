@@ -14,6 +14,8 @@ export interface Caller {
   onBody(word: number, at: number, end: number): void;
   /** The request has failed, before or after the response head. */
   onFail(error: GrapevineError): void;
+  /** The length of the body with which `onFail` would answer before a response head. By default, 0. */
+  failureBytes?(error: GrapevineError): number;
   /** More of the request can be sent, after there was no room. */
   onRoom(): void;
   /** The request has become an idle stream. */

@@ -831,6 +831,8 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   #fail(error: GrapevineError): void {
     if (this.#isDone) return;
+    if (!this.#isHeadForwarded)
+      this.#record.responseBytes = this.#caller.failureBytes?.(error) ?? 0;
     this.#finish("failed", error);
     this.#tellChain(this.#now());
     this.#caller.onFail(error);
