@@ -74,6 +74,19 @@ export const REGISTRATION_FLAGS: readonly Flag[] = [
     fallback: "2s",
   },
   {
+    name: "check-host",
+    kind: "one",
+    placeholder: "HOST",
+    summary: "Host or :authority of an http[s] or grpc[s] check",
+    fallback: "the instance's address",
+  },
+  {
+    name: "check-header",
+    kind: "many",
+    placeholder: "NAME:VALUE",
+    summary: "header of an http[s] or grpc[s] check; may be repeated",
+  },
+  {
     name: "check-server-name",
     kind: "one",
     placeholder: "HOST",
@@ -81,7 +94,7 @@ export const REGISTRATION_FLAGS: readonly Flag[] = [
   },
 ];
 
-type Check = Readonly<Record<string, string | number>>;
+type Check = Readonly<Record<string, string | number | Readonly<Record<string, string>>>>;
 
 export interface RegistrationBody {
   readonly ports?: readonly { readonly port: number; readonly servicePort?: number }[];
@@ -166,10 +179,10 @@ function readCheck(values: FlagReader): Check | undefined {
   });
   const text = values.one("check");
   if (text === undefined) {
-    const stray = ["check-interval", "check-timeout", "check-server-name"].find((flag) =>
-      values.has(flag),
+    const stray = REGISTRATION_FLAGS.find(
+      ({ name }) => name.startsWith("check-") && values.has(name),
     );
-    if (stray !== undefined) throw usageError(`--${stray} needs --check`);
+    if (stray !== undefined) throw usageError(`--${stray.name} needs --check`);
     return undefined;
   }
   const check = readCheckType(text, intervalMs);
@@ -184,8 +197,26 @@ function readCheck(values: FlagReader): Check | undefined {
   }
   return {
     ...check,
+    ...readCheckRequest(values, check),
     ...(timeoutMs === undefined ? {} : { timeoutMs }),
     ...(serverName === undefined ? {} : { serverName }),
+  };
+}
+
+function readCheckRequest(values: FlagReader, { type }: Check): Check {
+  const given = ["check-host", "check-header"].find((flag) => values.has(flag));
+  if (given !== undefined && !/^(?:http|grpc)s?$/.test(String(type))) {
+    throw usageError(`--${given} needs --check http[s]:/PATH or --check grpc[s]`);
+  }
+  const host = values.one("check-host");
+  const headers = values.many("check-header").map((text) => {
+    const [, name, value = ""] = /^([^:]+):(.*)$/.exec(text) ?? [];
+    if (name !== undefined) return [name, value.trim()];
+    throw usageError(`--check-header: expects NAME:VALUE, not "${text}"`);
+  });
+  return {
+    ...(host === undefined ? {} : { host }),
+    ...(headers.length === 0 ? {} : { headers: Object.fromEntries(headers) }),
   };
 }
 

@@ -6,8 +6,8 @@ import type { Registration } from "../registrations/registration.ts";
 import { readRegistration } from "../registrations/schema.ts";
 
 const PREFIX = "grapevine.dev/";
-const NAMES = ["workload", "service", "ports", "version", "check"];
-const ABOUT_SERVICE = ["ports", "version", "check"];
+const NAMES = ["workload", "service", "ports", "version", "check", "check-host"];
+const ABOUT_SERVICE = ["ports", "version", "check-host", "check"];
 const PORT = /^(\d{1,5})(?::(\d{1,5}))?(?:\/(http|h2c|grpc|tcp))?$/;
 const ID_CHARS = 12;
 /** A container that has just started gets requests this soon after it listens. */
@@ -87,6 +87,10 @@ function readInstances(container: Container): Registration[] {
   if (path !== undefined && !byProtocol.has("http") && !byProtocol.has("h2c")) {
     throw new InvalidLabel("check", "needs a port that speaks http or h2c");
   }
+  const checkHost = labels[`${PREFIX}check-host`];
+  if (checkHost !== undefined && path === undefined) {
+    throw new InvalidLabel("check-host", `has no effect without ${PREFIX}check`);
+  }
   return [...byProtocol].map(([protocol, ports]) => {
     const isAsked = path !== undefined && (protocol === "http" || protocol === "h2c");
     const read = readRegistration({
@@ -96,14 +100,14 @@ function readInstances(container: Container): Registration[] {
       ports: ports.map(({ port, servicePort }) => ({ port, servicePort })),
       version: labels[`${PREFIX}version`] ?? "",
       check: {
-        ...(isAsked ? { type: "http", path } : { type: "tcp" }),
+        ...(isAsked ? { type: "http", path, host: checkHost } : { type: "tcp" }),
         intervalMs: CHECK_INTERVAL_MS,
       },
     });
     if (!read.ok) {
       const { path: field = "", message = "" } = read.problems[0] ?? {};
       throw new InvalidLabel(
-        ABOUT_SERVICE.find((label) => field.startsWith(label)) ?? "service",
+        ABOUT_SERVICE.find((label) => field.replace(".", "-").startsWith(label)) ?? "service",
         message,
       );
     }

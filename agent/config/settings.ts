@@ -325,6 +325,7 @@ export const SETTINGS = {
   drainTimeout: setting("drain-timeout", TIME_SPAN, {
     placeholder: "DURATION",
     summary: "how long requests in flight may take to finish when the agent leaves",
+    details: "Connections to an instance that was deregistered are closed after the same time.",
     example: "30s",
     fallback: "15s",
   }),
@@ -338,7 +339,7 @@ export const SETTINGS = {
   accessLog: setting("access-log", PATH_OR_STDOUT, {
     placeholder: "FILE|stdout",
     summary: "where to write a line of JSON for each request that enters the mesh here",
-    details: "A reload opens the file again, for log rotation.",
+    details: "SIGUSR1 or a reload opens the file again, for log rotation.",
     example: "/var/log/grapevine/access.log",
     isReloadable: true,
   }),

@@ -1,4 +1,5 @@
 /** Validates health checks, as part of a registration (schema.ts). */
+import { HOST_LENGTH_MAX, readCheckRequest } from "./check-request.ts";
 import { type Fields, hasControl, kindOf } from "./fields.ts";
 import type { CheckSpec, CheckType } from "./registration.ts";
 
@@ -77,11 +78,26 @@ export const CHECK_PROPERTIES = {
       "For `grpc` and `grpcs`: name of the service to ask about; empty for the server as a whole.",
     examples: ["shop.Orders"],
   },
+  host: {
+    type: "string",
+    maxLength: HOST_LENGTH_MAX,
+    description:
+      "For `http`, `https`, `grpc` and `grpcs`: `Host` or `:authority` of the request. By default " +
+      "`serverName`, or else the instance's address.",
+    examples: ["shop.example.org"],
+  },
+  headers: {
+    type: "object",
+    additionalProperties: { type: "string" },
+    description: "For `http`, `https`, `grpc` and `grpcs`: further headers of the request.",
+    examples: [{ "x-forwarded-proto": "https" }],
+  },
   serverName: {
     type: "string",
     maxLength: SERVER_NAME_LENGTH_MAX,
     default: "",
-    description: "For `https` and `grpcs`: host name to send in the handshake and in the request.",
+    description:
+      "For `https` and `grpcs`: host name to send in the handshake; by default that of `host`.",
     examples: ["orders.example.com"],
   },
   ttlMs: {
@@ -102,12 +118,13 @@ export const CHECK_PROPERTIES = {
 
 const TYPES: readonly CheckType[] = CHECK_PROPERTIES.type.enum;
 const COMMON = ["type", "intervalMs", "timeoutMs", "unhealthyAfter", "healthyAfter"];
+const REQUEST = ["host", "headers"];
 const EXTRA: Readonly<Record<CheckType, readonly string[]>> = {
-  http: ["path"],
-  https: ["path", "serverName"],
-  grpcs: ["service", "serverName"],
+  http: ["path", ...REQUEST],
+  https: ["path", "serverName", ...REQUEST],
+  grpcs: ["service", "serverName", ...REQUEST],
   tcp: [],
-  grpc: ["service"],
+  grpc: ["service", ...REQUEST],
   ttl: ["ttlMs"],
   exec: ["command"],
 };
@@ -134,6 +151,7 @@ export function readCheck(registration: Fields): CheckSpec | undefined {
     timeoutMs: fields.integer("timeoutMs", TIMEOUT_MS_MIN, TIMEOUT_MS_MAX) ?? TIMEOUT_MS_DEFAULT,
     unhealthyAfter: fields.integer("unhealthyAfter", 1, THRESHOLD_MAX) ?? UNHEALTHY_AFTER_DEFAULT,
     healthyAfter: fields.integer("healthyAfter", 1, THRESHOLD_MAX) ?? HEALTHY_AFTER_DEFAULT,
+    ...(allowed.has("host") ? readCheckRequest(fields) : {}),
   };
   switch (type) {
     case "tcp":

@@ -16,7 +16,15 @@ export interface RegisteredPort {
   readonly target: LocalTarget;
 }
 
-export type CheckSpec = {
+/** What an HTTP or gRPC check adds to its request. */
+export interface CheckRequest {
+  /** Sent as Host or :authority, instead of the instance's address. */
+  readonly host?: string;
+  /** By name in lower case. */
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+export type CheckSpec = CheckRequest & {
   readonly intervalMs: number;
   readonly timeoutMs: number;
   /** Consecutive failures until a passing instance is failing. */
@@ -24,18 +32,18 @@ export type CheckSpec = {
   /** Consecutive successes until a failing instance is passing. */
   readonly healthyAfter: number;
 } & (
-  | { readonly type: "http"; readonly path: string }
-  /** Like "http" and "grpc", over TLS. `serverName` is sent as SNI. */
-  | { readonly type: "https"; readonly path: string; readonly serverName: string }
-  | { readonly type: "grpcs"; readonly service: string; readonly serverName: string }
-  | { readonly type: "tcp" }
-  /** `service` is sent in grpc.health.v1.Health/Check; "" means the whole server. */
-  | { readonly type: "grpc"; readonly service: string }
-  /** The application sends reports; no report within `ttlMs` is a failure. */
-  | { readonly type: "ttl"; readonly ttlMs: number }
-  /** A program and its arguments; exit code 0 is a success. */
-  | { readonly type: "exec"; readonly command: readonly string[] }
-);
+    | { readonly type: "http"; readonly path: string }
+    /** Like "http" and "grpc", over TLS. `serverName` is sent as SNI. */
+    | { readonly type: "https"; readonly path: string; readonly serverName: string }
+    | { readonly type: "grpcs"; readonly service: string; readonly serverName: string }
+    | { readonly type: "tcp" }
+    /** `service` is sent in grpc.health.v1.Health/Check; "" means the whole server. */
+    | { readonly type: "grpc"; readonly service: string }
+    /** The application sends reports; no report within `ttlMs` is a failure. */
+    | { readonly type: "ttl"; readonly ttlMs: number }
+    /** A program and its arguments; exit code 0 is a success. */
+    | { readonly type: "exec"; readonly command: readonly string[] }
+  );
 
 export type CheckType = CheckSpec["type"];
 

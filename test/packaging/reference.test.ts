@@ -52,12 +52,13 @@ describe("docs/configuration.md", () => {
     expect(read({ unix: unix.examples[0], name: name.examples[0] })).toMatchObject({ ok: true });
     expect(servicePort.examples).toEqual([80]);
 
-    const { path, service, ttlMs, command, serverName, type, ...times } = CHECK_PROPERTIES;
+    const { path, service, ttlMs, command, serverName, host, headers, type, ...times } =
+      CHECK_PROPERTIES;
     const every = Object.entries(times).map(([key, { examples }]) => [key, examples[0]]);
     const own = {
-      http: { path },
+      http: { path, host, headers },
       tcp: {},
-      grpc: { service },
+      grpc: { service, host, headers },
       ttl: { ttlMs },
       exec: { command },
       https: { path, serverName },

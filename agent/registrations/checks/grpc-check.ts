@@ -6,6 +6,7 @@
  */
 
 import type { UpstreamTarget } from "../../../transport/http/dial.ts";
+import type { CheckRequest } from "../registration.ts";
 import { requestHttp2 } from "./http2-request.ts";
 import type { CheckResult } from "./run-check.ts";
 import { failed } from "./run-check.ts";
@@ -25,12 +26,12 @@ const NOT_FOUND = "5";
 const UNIMPLEMENTED = "12";
 
 export async function checkGrpc(
-  service: string,
+  spec: CheckRequest & { readonly service: string },
   target: UpstreamTarget,
   signal: AbortSignal,
 ): Promise<CheckResult> {
   try {
-    const answer = await requestHttp2(target, HEADERS, encodeRequest(service), signal);
+    const answer = await requestHttp2(target, spec, HEADERS, encodeRequest(spec.service), signal);
     if (answer.status !== 200) return { ok: false, message: `HTTP ${answer.status}` };
     // An error without a message arrives as headers only ("trailers-only").
     const fields = answer.trailers["grpc-status"] === undefined ? answer.headers : answer.trailers;

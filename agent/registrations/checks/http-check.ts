@@ -3,6 +3,7 @@
  */
 import { request, STATUS_CODES } from "node:http";
 import { dial, type UpstreamTarget } from "../../../transport/http/dial.ts";
+import type { CheckRequest } from "../registration.ts";
 import { authorityOf, checkedTarget } from "./check-target.ts";
 import { requestHttp2 } from "./http2-request.ts";
 import type { CheckResult, CheckTask } from "./run-check.ts";
@@ -19,8 +20,8 @@ export async function checkHttp(
   const target = checkedTarget(task.spec, task.target, isHttp2);
   try {
     const status = isHttp2
-      ? await statusOverHttp2(path, target, signal)
-      : await statusOverHttp1(path, target, signal);
+      ? await statusOverHttp2(path, task.spec, target, signal)
+      : await statusOverHttp1(path, task.spec, target, signal);
     const name = STATUS_CODES[status];
     const message = name === undefined ? `HTTP ${status}` : `HTTP ${status} ${name}`;
     return { ok: status >= 200 && status < 400, message };
@@ -31,16 +32,23 @@ export async function checkHttp(
 
 function statusOverHttp1(
   path: string,
+  added: CheckRequest,
   target: UpstreamTarget,
   signal: AbortSignal,
 ): Promise<number> {
-  const host = authorityOf(target);
+  const host = authorityOf(target, added);
   return new Promise((resolve, reject) => {
     const outgoing = request({
       createConnection: () => dial(target),
       path,
       signal,
-      headers: { host, "user-agent": USER_AGENT, accept: "*/*", connection: "close" },
+      headers: {
+        host,
+        "user-agent": USER_AGENT,
+        accept: "*/*",
+        connection: "close",
+        ...added.headers,
+      },
     });
     outgoing.on("error", reject);
     outgoing.on("response", (response) => {
@@ -59,10 +67,11 @@ function statusOverHttp1(
 
 async function statusOverHttp2(
   path: string,
+  added: CheckRequest,
   target: UpstreamTarget,
   signal: AbortSignal,
 ): Promise<number> {
   const headers = { ":method": "GET", ":path": path, "user-agent": USER_AGENT };
-  const answer = await requestHttp2(target, headers, undefined, signal);
+  const answer = await requestHttp2(target, added, headers, undefined, signal);
   return answer.status;
 }

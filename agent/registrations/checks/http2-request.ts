@@ -3,6 +3,7 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import { connect } from "node:http2";
 import { dial, type UpstreamTarget } from "../../../transport/http/dial.ts";
+import type { CheckRequest } from "../registration.ts";
 import { authorityOf } from "./check-target.ts";
 
 /** Health responses are a few bytes. */
@@ -22,11 +23,12 @@ interface Http2Answer {
  */
 export function requestHttp2(
   target: UpstreamTarget,
+  added: CheckRequest,
   headers: OutgoingHttpHeaders,
   body: Uint8Array | undefined,
   signal: AbortSignal,
 ): Promise<Http2Answer> {
-  const authority = authorityOf(target);
+  const authority = authorityOf(target, added);
   const scheme = target.tls === undefined ? "http" : "https";
   return new Promise((resolve, reject) => {
     const socket = dial(target);
@@ -46,7 +48,7 @@ export function requestHttp2(
     session.on("close", () => fail(new Error("connection closed before the response")));
     if (signal.aborted) return onAbort();
     const stream = session.request(
-      { ":authority": authority, ...headers },
+      { ":authority": authority, ...headers, ...added.headers },
       { endStream: body === undefined },
     );
     let answer: Http2Answer = { status: 0, headers: {}, trailers: {}, body: Buffer.alloc(0) };

@@ -38,7 +38,7 @@ export const runCheck: RunCheck = async (task, signal) => {
       return await checkHttp(spec.path, task, signal);
     case "grpc":
     case "grpcs":
-      return await checkGrpc(spec.service, checkedTarget(spec, target, true), signal);
+      return await checkGrpc(spec, checkedTarget(spec, target, true), signal);
     case "tcp":
       return await checkTcp(target, signal);
     case "exec":

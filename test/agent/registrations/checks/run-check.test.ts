@@ -305,3 +305,40 @@ describe("checks over TLS", () => {
     expect(message).toContain("use an http or grpc check");
   });
 });
+
+describe("a check with a host and headers", () => {
+  const added = { host: "shop.example.org:8443", headers: { "X-Probe": "yes" } };
+
+  it.each([
+    ["http", "http"],
+    ["http", "h2c"],
+    ["https", "http"],
+    ["grpc", "grpc"],
+    ["grpcs", "grpc"],
+  ] as const)("of type %s sends them to an instance that speaks %s", async (type, protocol) => {
+    const isSecure = type.endsWith("s");
+    const tls = { cert: EXAMPLE_CERT, key: EXAMPLE_KEY, allowHTTP1: true };
+    const plain = () => (protocol === "http" ? createServer() : createServer2());
+    const server: Server = isSecure ? createSecureServer(tls) : plain();
+    const seen: unknown[] = [];
+    server.on("request", ({ headers, socket }, response) => {
+      seen.push(headers[":authority"] ?? headers.host, headers["x-probe"], socket.servername);
+      response.end();
+    });
+    await run({ type, ...added }, await listen(server), protocol);
+    expect(seen).toEqual([added.host, "yes", isSecure ? "shop.example.org" : undefined]);
+  });
+
+  it.each([
+    [{ type: "tcp", host: "a" }, "check.host"],
+    [{ type: "http", host: "http://a/" }, "check.host"],
+    [{ type: "http", headers: ["a"] }, "check.headers"],
+    [{ type: "http", headers: { Host: "a" } }, "check.headers.Host"],
+    [{ type: "http", headers: { a: "b\r\nc: d" } }, "check.headers.a"],
+    [{ type: "grpc", headers: { ":path": "/" } }, "check.headers.:path"],
+    [{ type: "http", headers: { "content-length": "1" } }, "check.headers.content-length"],
+  ])("is refused as %j", (check, path) => {
+    const read = readRegistration({ name: "web", ports: [{ port: 1 }], check });
+    expect(read).toMatchObject({ ok: false, problems: [{ path }] });
+  });
+});
