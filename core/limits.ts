@@ -116,3 +116,6 @@ export const PROBE_WAIT_MS_MAX = 250;
 
 /** How far the decision records of several threads may be out of order. */
 export const RECORDS_LATE_MS_MAX = 250;
+
+/** The default of the setting `drainTimeout`. */
+export const DRAIN_TIMEOUT_MS = 15_000;

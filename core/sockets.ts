@@ -67,6 +67,12 @@ export interface Conn {
   showAgain(): void;
 }
 
+/**
+ * What DNS says about the address of a connection that was dialled by name. "outdated": new requests
+ * should go elsewhere. "moved": the name has settled at other addresses, or is gone.
+ */
+export type AddressStanding = "current" | "outdated" | "moved";
+
 /** Opens connections to instances and to servers outside the mesh. */
 export interface Dialer<Target> {
   dial(target: Target, handler: ConnHandler): Conn;
@@ -74,4 +80,6 @@ export interface Dialer<Target> {
   nameOf(target: Target): string;
   /** Equal for targets that may share connections. */
   keyOf(target: Target): string;
+  /** Returns a test for the addresses of a target's connections; undefined unless it is dialled by name. */
+  follow?(target: Target): ((address: string) => AddressStanding) | undefined;
 }

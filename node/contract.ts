@@ -33,6 +33,7 @@ import type { OwnerCheck } from "../membership/directory/document-codec.ts";
 import type { StatementReader } from "../membership/directory/statement-reader.ts";
 import type { RevocationExchange } from "../membership/revocations/exchange.ts";
 import type { AccessReport } from "../policies/access/access-control.ts";
+import type { LocalHealth } from "./lapses.ts";
 import type { LeavingData } from "./leaving.ts";
 
 export interface NodeSeams<Instance extends LocalInstance> {
@@ -46,6 +47,8 @@ export interface NodeSeams<Instance extends LocalInstance> {
   readonly flushSoon: (callback: () => void) => void;
   /** The instance as it is registered on this node now. */
   readonly findInstance: (service: ServiceKey, id: string) => Instance | undefined;
+  /** The result of an instance's check; without it, all pass. */
+  readonly healthOf?: (service: ServiceKey, id: string) => LocalHealth;
   /** Takes the streams of requests that the gate lets through to instances of this node. */
   readonly serve: (gate: Entrance<Instance>) => AcceptStream;
   readonly actors?: ActorSeams;
@@ -110,6 +113,8 @@ export interface NodeSettings {
   readonly egress: () => "allow" | "deny";
   /** Of the applications on this host: decides which routes apply to them. */
   readonly namespace?: string;
+  /** How long a connection may outlive its instance, name or route. Default DRAIN_TIMEOUT_MS. */
+  readonly drainTimeoutMs?: number;
   /** Share of new traces that are marked as sampled, from 0 to 1. Default 1. */
   readonly sampledShare?: number;
   /** By default, the trace fields that a client has sent are passed on unchanged. */

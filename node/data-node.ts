@@ -38,6 +38,7 @@ import { SettingsTable } from "../policies/services/settings.ts";
 import { acceptActorRequests } from "./actor-entrance.ts";
 import type { NodeListener, NodeSettings } from "./contract.ts";
 import { InFlight } from "./in-flight.ts";
+import { Lapses, type LocalHealth } from "./lapses.ts";
 import { inFlightOf, sharersOf } from "./limit-shares.ts";
 
 export interface DataNodeOptions<Instance extends LocalInstance> {
@@ -53,6 +54,7 @@ export interface DataNodeOptions<Instance extends LocalInstance> {
   readonly flushSoon: (callback: () => void) => void;
   readonly view: () => MeshView;
   readonly findInstance: (service: ServiceKey, id: string) => Instance | undefined;
+  readonly healthOf?: ((service: ServiceKey, id: string) => LocalHealth) | undefined;
   readonly serve: (gate: Entrance<Instance>) => AcceptStream;
   readonly policies?: ((random: Random) => RoutingPolicies) | undefined;
   /** Answers calls from peers, and those that this node makes for HTTP requests to actors. */
@@ -64,7 +66,13 @@ export interface DataNodeOptions<Instance extends LocalInstance> {
 
 export type DataNodeSettings = Pick<
   NodeSettings,
-  "self" | "certificate" | "egress" | "namespace" | "sampledShare" | "propagation"
+  | "self"
+  | "certificate"
+  | "egress"
+  | "namespace"
+  | "sampledShare"
+  | "propagation"
+  | "drainTimeoutMs"
 >;
 
 export interface DataListener
@@ -108,6 +116,7 @@ export class DataNode<Instance extends LocalInstance> {
   certificate: Uint8Array;
   readonly #splits: Random;
   readonly #chains: CallChains;
+  readonly #lapses: Lapses;
   #routing: CompiledRouting;
   #serviceSettings = new SettingsTable([]);
   #isInboundIdle = false;
@@ -140,19 +149,9 @@ export class DataNode<Instance extends LocalInstance> {
     this.limits = this.#createLimits(options);
     this.admission = this.#createAdmission(options);
     this.faults = createFaults(options);
+    this.#lapses = this.#createLapses(options);
     this.inboundPolicies = this.#createInboundPolicies(self);
-    this.gate = new Gate<Instance>({
-      inboundPolicies: this.inboundPolicies,
-      chains: this.#chains,
-      callerOf: (peer, workload) => this.callers.identify(peer, workload),
-      servesGateway: (peer, gateway) => this.callers.servesGateway(peer, gateway),
-      self,
-      clock,
-      find: options.findInstance,
-      onIdle: () => {
-        this.#isInboundIdle = true;
-      },
-    });
+    this.gate = this.#createGate(options);
     this.inFlight = new InFlight(this.gate, options.shared, (service) =>
       this.limits.selects(service),
     );
@@ -220,6 +219,7 @@ export class DataNode<Instance extends LocalInstance> {
   setNetwork(state: NetworkState): void {
     this.network.update(state);
     this.access.setPods(state.pods);
+    this.#lapses.setPods(state);
     this.gate.connections.reconsider(this.inboundPolicies);
   }
 
@@ -227,7 +227,40 @@ export class DataNode<Instance extends LocalInstance> {
     const residency = new Residency(this.privacy, self, (agent) => this.callers.regionOf(agent));
     this.access.privacy = this.privacy;
     // They apply in this order.
-    return new InboundPolicies([residency, this.network, this.access, this.limits, this.admission]);
+    return new InboundPolicies([
+      residency,
+      this.network,
+      this.access,
+      this.#lapses,
+      this.limits,
+      this.admission,
+    ]);
+  }
+
+  #createGate({ settings, clock, findInstance }: DataNodeOptions<Instance>): Gate<Instance> {
+    return new Gate<Instance>({
+      inboundPolicies: this.inboundPolicies,
+      chains: this.#chains,
+      lapseOf: (connection, isRegistered) => this.#lapses.judge(connection, isRegistered),
+      drainTimeoutMs: settings.drainTimeoutMs,
+      callerOf: (peer, workload) => this.callers.identify(peer, workload),
+      servesGateway: (peer, gateway) => this.callers.servesGateway(peer, gateway),
+      self: settings.self,
+      clock,
+      find: findInstance,
+      onIdle: () => {
+        this.#isInboundIdle = true;
+      },
+    });
+  }
+
+  #createLapses({ view, settings, healthOf }: DataNodeOptions<Instance>): Lapses {
+    return new Lapses({
+      view,
+      egress: settings.egress,
+      settingsOf: (service) => this.#serviceSettings.find(service),
+      healthOf: healthOf ?? (() => "passing"),
+    });
   }
 
   #createLimits({ clock, exchange, shared, view }: DataNodeOptions<Instance>): RateLimits {
@@ -269,6 +302,7 @@ export class DataNode<Instance extends LocalInstance> {
       egress,
       sampledShare,
       propagation: settings.propagation,
+      drainTimeoutMs: settings.drainTimeoutMs,
       carrierTo: (peer, waiter) => {
         if (peer === self) return loopback;
         return this.links.carrierTo(peer, view().members.get(peer)?.link ?? "", waiter);

@@ -186,6 +186,7 @@ export class MeshNode<Instance extends LocalInstance> {
     this.#failing = failing;
     this.#maintenance = maintenance;
     this.#publish();
+    this.gate.connections.review();
   }
 
   #offer(): void {
@@ -426,6 +427,7 @@ export class MeshNode<Instance extends LocalInstance> {
       links,
       flushSoon,
       findInstance,
+      healthOf: seams.healthOf,
       serve,
       policies,
       exchange: this.#portions ?? this.#exchange,

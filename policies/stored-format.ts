@@ -35,6 +35,7 @@ const PROTECTIONS: readonly Protection[] = [
   ofKind(2, "XBackend", "names its port", "spec.port.name"),
   ofKind(2, "XBackend", "has a client certificate", "spec.tls.clientCertificateRef.name"),
   ofKind(3, "DataPolicy"),
+  ofKind(4, "ServicePolicy", "closes connections", "spec.onUnhealthy", /^CloseConnections$/),
 ];
 
 export const FORMAT_MAX = Math.max(...PROTECTIONS.map(({ format }) => format));

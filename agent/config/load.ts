@@ -8,7 +8,7 @@ import { hostname } from "node:os";
 import { isAbsolute, join, resolve } from "node:path";
 import { addressAt, isInBlock, parseAddressBlock } from "../../core/dns/address-block.ts";
 import { GrapevineError } from "../../core/errors.ts";
-import { LABELS_MAX } from "../../core/limits.ts";
+import { DRAIN_TIMEOUT_MS, LABELS_MAX } from "../../core/limits.ts";
 import { DEFAULT_NAMESPACE, isLabel } from "../../core/names.ts";
 import {
   everyInterface,
@@ -216,7 +216,7 @@ function build(merged: Merged, file: ConfigFile, source: ConfigSource): AgentCon
     requirements: readRequirements(merged),
     allowedHosts: merged.all("allowedHosts"),
     trustedProxies: merged.all("trustedProxies"),
-    drainTimeoutMs: merged.get("drainTimeout") ?? 15_000,
+    drainTimeoutMs: merged.get("drainTimeout") ?? DRAIN_TIMEOUT_MS,
     dataLoop: merged.get("dataLoop") ?? "auto",
     dataThreads: merged.get("dataThreads") ?? "auto",
     accessLog: merged.get("accessLog"),

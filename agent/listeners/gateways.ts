@@ -16,7 +16,7 @@ import type { GatewayListeners } from "./gateway-listeners.ts";
 import type { OpenServiceListener, ServiceListener } from "./service-listener.ts";
 
 export interface GatewaysOptions {
-  readonly config: Pick<AgentConfig, "bind" | "labels">;
+  readonly config: Pick<AgentConfig, "bind" | "labels" | "drainTimeoutMs">;
   readonly trust: Pick<Trust, "identity">;
   readonly log: Log;
   readonly policies: Pick<PolicyReplica, "enforced">;
@@ -131,7 +131,10 @@ export class Gateways {
       this.#logger.info(`${what}; see \`grapevine policy get\``);
       // Another address may include this one.
       await listener.stopListening();
-      void listener.drain();
+      // TCP connections and streams do not end by themselves.
+      const timer = setTimeout(() => void listener.close(), this.#options.config.drainTimeoutMs);
+      timer.unref();
+      void listener.drain().finally(() => clearTimeout(timer));
     }
     for (const [key, port] of wanted) if (!this.#open.has(key)) await this.#listen(key, port);
     // Names take back what another program has kept a Gateway from using.

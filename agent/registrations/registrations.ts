@@ -8,6 +8,7 @@ import { isLabel } from "../../core/names.ts";
 import type { Clock, Random } from "../../core/seams.ts";
 import type { InstanceHealth, ServiceKey } from "../../core/types.ts";
 import type { InstanceEntry } from "../../membership/directory/document.ts";
+import type { LocalHealth } from "../../node/lapses.ts";
 import { Sequencer } from "../sequencer.ts";
 import { Capacity } from "./capacity.ts";
 import type { CheckStatus } from "./checks/check-state.ts";
@@ -277,6 +278,13 @@ export class Registrations {
   /** Called for every request, so it allocates nothing. */
   served(service: ServiceKey, instance: string): ServedInstance | undefined {
     return this.#byService.get(service)?.get(instance)?.served;
+  }
+
+  healthOf(service: ServiceKey, instance: string): LocalHealth {
+    const row = this.#byService.get(service)?.get(instance);
+    if (row?.registration.check === undefined) return "passing";
+    const { health, checked } = this.#statusOf(row);
+    return checked === undefined ? "unchecked" : health;
   }
 
   get(service: ServiceKey, instance: string): RegisteredInstance | undefined {

@@ -52,12 +52,13 @@ export function attachThreads(
 
 /** The instances of this host, for the threads. */
 export function instanceData(
-  registrations: Pick<Registrations, "targets">,
+  registrations: Pick<Registrations, "targets" | "healthOf">,
   maintenance: Pick<Maintenance, "covers">,
 ): InstanceData[] {
   return registrations.targets().map(({ served, ports }) => {
     const isInMaintenance = maintenance.covers(served.service, served.id);
-    return { served, ports, isInMaintenance };
+    const health = registrations.healthOf(served.service, served.id);
+    return { served, ports, health, isInMaintenance };
   });
 }
 

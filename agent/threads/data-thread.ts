@@ -142,6 +142,7 @@ export class DataThread {
         return;
       case "instances":
         this.#instances.replace(message.instances);
+        this.#node.gate.connections.review();
         return;
       case "trust":
         if (trust.replace(message.trust)) links.renewCertificate(trust.certificate);
@@ -264,6 +265,7 @@ export class DataThread {
         namespace,
         sampledShare,
         propagation,
+        drainTimeoutMs: setup.drainTimeoutMs,
         egress: () => this.#egress,
       },
       clock,
@@ -275,6 +277,7 @@ export class DataThread {
       shared,
       view: () => this.#view,
       findInstance: (service, id) => this.#upstreams.find(service, id),
+      healthOf: (service, id) => this.#instances.healthOf(service, id),
       serve: (gate) => this.#upstreams.serve(gate),
       onCall: (...call) => this.#calls.onCall(...call),
       listener: {

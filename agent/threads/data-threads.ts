@@ -101,6 +101,7 @@ export class DataThreads implements DataPlane {
         namespace,
         sampledShare,
         propagation: config.propagation,
+        drainTimeoutMs: config.drainTimeoutMs,
         allowedHosts: config.allowedHosts,
         kubernetesNames: config.kubernetesNames,
         trustedProxies: config.trustedProxies,

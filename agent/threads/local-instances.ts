@@ -2,6 +2,7 @@
 
 import type { ServiceKey } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
+import type { LocalHealth } from "../../node/lapses.ts";
 import type { LocalTarget } from "../registrations/registration.ts";
 import type { InstanceData } from "./messages.ts";
 
@@ -23,6 +24,10 @@ export class LocalInstances {
 
   target(service: ServiceKey, id: string, port: number): LocalTarget | undefined {
     return this.#find(service, id)?.ports.find(({ servicePort }) => servicePort === port)?.target;
+  }
+
+  healthOf(service: ServiceKey, id: string): LocalHealth {
+    return this.#find(service, id)?.health ?? "passing";
   }
 
   /** Whether it is in maintenance. */

@@ -9,6 +9,7 @@ import type { BreakerState } from "../../core/router/policy.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { InstanceView, LocalInstance } from "../../core/view.ts";
 import type { DataSnapshot } from "../../node/data-node.ts";
+import type { LocalHealth } from "../../node/lapses.ts";
 import type { NetworkState } from "../../policies/network/contract.ts";
 import type { ListenerEvent } from "../../transport/http/listener.ts";
 import type { LinkTransportEvent } from "../../transport/link/link-transport.ts";
@@ -29,6 +30,7 @@ export interface ThreadSetup
     | "dataLoop"
     | "namespace"
     | "sampledShare"
+    | "drainTimeoutMs"
     | "propagation"
     | "allowedHosts"
     | "trustedProxies"
@@ -81,6 +83,7 @@ export interface ListenerData {
 export interface InstanceData {
   readonly served: LocalInstance;
   readonly ports: readonly RegisteredPort[];
+  readonly health: LocalHealth;
   readonly isInMaintenance: boolean;
 }
 

@@ -30,7 +30,7 @@ import type { PoolOptions } from "./http1-pool.ts";
 import { Http1UpstreamRequest } from "./http1-upstream-request.ts";
 import { Http2Pool } from "./http2-pool.ts";
 import type { InboundAttempt } from "./inbound-attempt.ts";
-import type { OpenConnection } from "./open-connections.ts";
+import { type Lapse, lapseOf, type OpenConnection } from "./open-connections.ts";
 import { StreamingPool } from "./streaming-pool.ts";
 
 export interface DispatcherOptions<Instance extends LocalInstance, Target>
@@ -72,6 +72,8 @@ interface Place<Instance, Target> {
   caller: string;
   /** The caller's identity is not revealed to servers outside the mesh. */
   isOutside: boolean;
+  /** The address of the client, where the instance is a server outside the mesh. */
+  client: string | undefined;
   target: Target;
   isHttp2: boolean;
 }
@@ -89,6 +91,7 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
 
   constructor(options: DispatcherOptions<Instance, Target>) {
     this.#options = options;
+    options.gate.connections.judge = (connection) => this.#judge(connection);
   }
 
   accept(stream: Stream, word: number, at: number, end: number): void {
@@ -123,16 +126,21 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     }
     stream.pacer = attempt.pacer;
     attempt.follow?.(stream);
+    const connection = this.#follow(stream, isTunnel, place, attempt, extension);
     if (!isTunnel && (place.isHttp2 || isGrpc())) {
       if (head.authority === head.authorityEnd) supplyAuthority(place.instance);
-      this.#http2PoolOf(place.target).start(stream, word, body, end, attempt, hasDeadline);
+      const pool = this.#http2PoolOf(place.target);
+      pool.user = place.instance;
+      connection.served = pool.start(stream, word, body, end, connection, hasDeadline);
     } else {
-      const served = this.#openServed(stream, word, place, attempt, extension);
+      const served = this.#openServed(stream, word, place, connection, extension);
+      connection.served = served;
       served.isPatient = hasDeadline;
       const stop = served.encode(word, body, end);
       if (stop instanceof GrapevineError) served.fail(stop);
       else {
         const pool = this.#poolOf(place.target);
+        pool.user = place.instance;
         stream.idleTally = pool.idleStreams;
         pool.start(served, stop);
       }
@@ -148,15 +156,9 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
   ): Http1UpstreamRequest {
     const isTunnel = (word & FLAG_TUNNEL) !== 0;
     const isOutside = place.instance === undefined;
-    const staysOpen = isTunnel || head.upgrade !== 0;
-    const connection = staysOpen
-      ? this.#follow(stream.carrier.peer, place, attempt, isTunnel, extension)
-      : undefined;
-    const { clock } = this.#options;
-    const served = Http1UpstreamRequest.open(stream, word, clock, connection ?? attempt, isOutside);
+    const served = Http1UpstreamRequest.open(stream, word, this.#options.clock, attempt, isOutside);
     served.owner = ownerOf(stream, extension);
     served.isTlsOnly = isTunnel && !place.isOutside && place.instance?.protocol !== "tcp";
-    if (connection !== undefined) connection.abort = served.abort.bind(served);
     return served;
   }
 
@@ -167,24 +169,64 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     stream.reset(new GrapevineError("canceled", "the connections of the client are closed"));
   }
 
-  /**
-   * A TCP connection or WebSocket has no next request that changed policies could refuse, so they
-   * close it instead.
-   */
   #follow(
-    peer: NodeId,
-    { instance, port, caller }: Place<Instance, Target>,
-    attempt: InboundAttempt,
+    stream: Stream,
     isTunnel: boolean,
-    { addressed, pod }: OpeningExtension,
-  ): OpenConnection | undefined {
-    if (instance === undefined) return undefined;
-    const { service, id } = instance;
-    const { kind, method, path } = isTunnel ? ARRIVED_CONNECTION : ARRIVED_REQUEST;
-    // A copy, because the head is gone by then.
-    const kept = { kind, method, path, field: () => undefined };
-    const arrival = { service, instance: id, port, peer, caller, head: kept, addressed, pod };
-    return this.#options.gate.connections.add(arrival, attempt);
+    { instance, port, caller, target, client }: Place<Instance, Target>,
+    attempt: InboundAttempt,
+    extension: OpeningExtension,
+  ): OpenConnection {
+    const connection = this.#options.gate.connections.add(stream, attempt, isTunnel);
+    connection.instance = instance;
+    connection.port = port;
+    connection.caller = caller;
+    connection.extension = extension;
+    connection.target = target;
+    connection.client = client;
+    connection.asksUpgrade = !isTunnel && head.upgrade !== 0;
+    return connection;
+  }
+
+  /** Why the connection has lost its target, if it has. */
+  #judge(connection: OpenConnection): Lapse | undefined {
+    const { gate, dialer } = this.#options;
+    const { instance, isLasting, served } = connection;
+    const registered = instance && gate.registered(instance);
+    const lapse = gate.lapseOf(connection, registered !== undefined);
+    if (lapse !== undefined || registered === undefined) return lapse;
+    const target = connection.target as Target;
+    if (registered !== instance && this.#leadsElsewhere(registered, connection)) {
+      const what = `instance ${registered.id} of ${registered.service}`;
+      return lapseOf(`${what} is no longer at ${dialer.nameOf(target)}`);
+    }
+    // An ordinary request ends by itself, and its server is still answering.
+    const address = isLasting ? served?.server?.address : undefined;
+    if (address === undefined || dialer.follow?.(target)?.(address) !== "moved") return undefined;
+    return lapseOf(`${dialer.nameOf(target)} has moved away from ${address}`);
+  }
+
+  #leadsElsewhere(registered: Instance, connection: OpenConnection): boolean {
+    const { dialer, targetOf } = this.#options;
+    const { port, kind, client, extension } = connection;
+    if (!registered.ports.includes(port)) return true;
+    const through = extension.addressed.at(-1)?.service;
+    const target = targetOf(registered, port, kind, client, through, extension.gateway);
+    // Maintenance, for example, refuses only what is new.
+    if (target instanceof GrapevineError) return false;
+    if (dialer.nameOf(target) !== dialer.nameOf(connection.target as Target)) return true;
+    connection.instance = registered;
+    return false;
+  }
+
+  /** Keeps a pool from holding on to an instance that is gone, or to an address that its name has left. */
+  #retireOutdated(pool: StreamingPool<Target> | Http2Pool<Target>): void {
+    const { gate, dialer } = this.#options;
+    if (pool.user !== undefined && gate.registered(pool.user) === undefined) {
+      pool.user = undefined;
+      pool.retire(() => true);
+    }
+    const standingOf = dialer.follow?.(pool.target);
+    if (standingOf !== undefined) pool.retire((address) => standingOf(address) !== "current");
   }
 
   /** Connections by target, for diagnostics and tests. */
@@ -211,7 +253,16 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     const leaving = peer === self ? readLeaving(name) : undefined;
     if (leaving !== undefined && !leaving.place.includes("/")) {
       const target = outside(leaving.place, port, leaving.client);
-      return { instance: undefined, port, caller: "", isOutside: true, target, isHttp2: false };
+      const { client } = leaving;
+      return {
+        instance: undefined,
+        port,
+        caller: "",
+        isOutside: true,
+        client,
+        target,
+        isHttp2: false,
+      };
     }
     const client = leaving?.client;
     if (leaving !== undefined) {
@@ -231,12 +282,13 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     const isHttp2 = protocol === "h2c" || protocol === "grpc" || speaksHttp2(instance, port);
     const caller = gate.callerOf(peer, wanted.workload);
     const isOutside = client !== undefined;
-    this.#place ??= { instance, port, caller, isOutside, target, isHttp2 };
+    this.#place ??= { instance, port, caller, isOutside, client, target, isHttp2 };
     const place = this.#place;
     place.instance = instance;
     place.port = port;
     place.caller = caller;
     place.isOutside = isOutside;
+    place.client = client;
     place.target = target;
     place.isHttp2 = isHttp2;
     return place;
@@ -294,12 +346,14 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
       const now = clock.now();
       for (const pools of [this.#pools, this.#http2Pools]) {
         for (const [key, pool] of pools) {
+          this.#retireOutdated(pool);
           pool.sweep(now);
           // Not as soon as it is empty: a request may be about to open another connection.
           if (pool.isEmpty) pools.delete(key);
         }
       }
       if (this.#all.length > 0) this.#watch();
+      this.#options.gate.connections.sweep(now);
     });
   }
 }

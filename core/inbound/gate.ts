@@ -9,7 +9,12 @@ import { assert } from "../assert.ts";
 import { ObjectPool } from "../collections/object-pool.ts";
 import { GrapevineError } from "../errors.ts";
 import { head as parsed } from "../http/head.ts";
-import { IDLE_STREAMS_MAX, INBOUND_IN_FLIGHT_MAX, INBOUND_PER_INSTANCE_MAX } from "../limits.ts";
+import {
+  DRAIN_TIMEOUT_MS,
+  IDLE_STREAMS_MAX,
+  INBOUND_IN_FLIGHT_MAX,
+  INBOUND_PER_INSTANCE_MAX,
+} from "../limits.ts";
 import { parseServiceName, serviceKey } from "../names.ts";
 import { type CallChains, chainOf } from "../router/call-chains.ts";
 import type { Clock } from "../seams.ts";
@@ -25,7 +30,7 @@ import {
   type Load,
 } from "./inbound-attempt.ts";
 import { type ArrivedHead, InboundPolicies } from "./inbound-policy.ts";
-import { OpenConnections } from "./open-connections.ts";
+import { type Lapse, type OpenConnection, OpenConnections } from "./open-connections.ts";
 
 export interface GateOptions<Instance extends LocalInstance> {
   /** This node. Its own requests are admitted even while it drains, and are not waited for. */
@@ -42,6 +47,10 @@ export interface GateOptions<Instance extends LocalInstance> {
   /** Whether the certificate of `peer` permits the Gateway "NAMESPACE/NAME". */
   readonly servesGateway?: (peer: NodeId, gateway: string) => boolean;
   readonly chains?: CallChains;
+  /** Why an open connection must end, apart from policies and a change of its target. */
+  readonly lapseOf?: (connection: OpenConnection, isRegistered: boolean) => Lapse | undefined;
+  /** How long it may then stay. Default DRAIN_TIMEOUT_MS. */
+  readonly drainTimeoutMs?: number | undefined;
   /** Default INBOUND_IN_FLIGHT_MAX and INBOUND_PER_INSTANCE_MAX. */
   readonly inFlightMax?: number;
   readonly perInstanceMax?: number;
@@ -68,14 +77,21 @@ export interface GateWatcher<Instance> {
 /** What serving requests takes of a gate. */
 export type Entrance<Instance extends LocalInstance> = Pick<
   Gate<Instance>,
-  "connections" | "find" | "callerOf" | "servesGateway" | "admit" | "watch"
+  | "connections"
+  | "find"
+  | "registered"
+  | "lapseOf"
+  | "callerOf"
+  | "servesGateway"
+  | "admit"
+  | "watch"
 >;
 
 const SERVER_ERROR = 500;
 const NONE: readonly never[] = [];
 
 export class Gate<Instance extends LocalInstance> {
-  readonly connections = new OpenConnections();
+  readonly connections: OpenConnections;
   readonly #options: GateOptions<Instance>;
   readonly #inFlightMax: number;
   readonly #perInstanceMax: number;
@@ -100,6 +116,10 @@ export class Gate<Instance extends LocalInstance> {
 
   constructor(options: GateOptions<Instance>) {
     this.#options = options;
+    this.connections = new OpenConnections(
+      options.clock,
+      options.drainTimeoutMs ?? DRAIN_TIMEOUT_MS,
+    );
     this.#inboundPolicies = options.inboundPolicies ?? new InboundPolicies([]);
     this.#inFlightMax = options.inFlightMax ?? INBOUND_IN_FLIGHT_MAX;
     this.#perInstanceMax = options.perInstanceMax ?? INBOUND_PER_INSTANCE_MAX;
@@ -135,6 +155,15 @@ export class Gate<Instance extends LocalInstance> {
     }
     const instance = this.#find(context);
     return misfit(instance, context, kind) ?? (instance as Instance);
+  }
+
+  /** The instance as it is registered now. */
+  registered({ service, id }: LocalInstance): Instance | undefined {
+    return this.#options.find(service, id);
+  }
+
+  lapseOf(connection: OpenConnection, isRegistered: boolean): Lapse | undefined {
+    return this.#options.lapseOf?.(connection, isRegistered);
   }
 
   /** Who calls, as a SPIFFE id; "" if nothing tells. */

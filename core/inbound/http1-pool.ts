@@ -13,6 +13,7 @@ import { GrapevineError, idleTimeout } from "../errors.ts";
 import { RESPONSE_HEAD_IDLE_MS } from "../limits.ts";
 import type { Clock } from "../seams.ts";
 import type { Dialer } from "../sockets.ts";
+import type { LocalInstance } from "../view.ts";
 import { type ConnectionPool, Http1Upstream } from "./http1-upstream.ts";
 import type { Http1UpstreamRequest } from "./http1-upstream-request.ts";
 
@@ -63,7 +64,9 @@ export interface PoolOptions<Target> {
 
 export class Http1Pool<Target> implements ConnectionPool {
   readonly name: string;
-  readonly #target: Target;
+  readonly target: Target;
+  /** The instance that it has served last, as several may share a target. */
+  user: LocalInstance | undefined;
   readonly #options: PoolOptions<Target>;
   readonly #all = new Set<Http1Upstream>();
   /** The most recently used is last. */
@@ -73,7 +76,7 @@ export class Http1Pool<Target> implements ConnectionPool {
 
   constructor(target: Target, options: PoolOptions<Target>) {
     this.name = options.dialer.nameOf(target);
-    this.#target = target;
+    this.target = target;
     this.#options = options;
   }
 
@@ -127,6 +130,15 @@ export class Http1Pool<Target> implements ConnectionPool {
 
   close(): void {
     for (const connection of [...this.#all]) connection.break("draining", "the agent is stopping");
+  }
+
+  /** Closes the connections to these addresses as soon as they are idle. */
+  retire(isOutdated: (address: string) => boolean): void {
+    for (const connection of [...this.#all]) {
+      if (!isOutdated(connection.address)) continue;
+      if (connection.served === undefined) connection.abandon();
+      else connection.isSpent = true;
+    }
   }
 
   sweep(now: number): void {
@@ -213,7 +225,7 @@ export class Http1Pool<Target> implements ConnectionPool {
     }
     const connection = new Http1Upstream(this);
     try {
-      connection.conn = dialer.dial(this.#target, connection);
+      connection.conn = dialer.dial(this.target, connection);
     } catch (error) {
       // Node throws for invalid ports and paths, which come from the registration.
       const message = `cannot connect to ${this.name}: ${String(error)}`;

@@ -30,6 +30,8 @@ import type { ReadAhead } from "./read-ahead.ts";
 /** The connection that currently has the request. */
 export interface Server {
   readonly conn: Conn;
+  /** "" until it is open. */
+  readonly address: string;
   /** The caller has canceled the request or sent an invalid body. */
   abandon(): void;
   /** The caller has sent the whole request. */

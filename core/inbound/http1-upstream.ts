@@ -43,7 +43,7 @@ export class Http1Upstream implements ConnHandler, Server {
   isRetired = false;
   /** The client connection whose requests alone it takes; "" while it is shared. */
   owner = "";
-  /** It may be logged in, and nothing says for which client, so it takes no further request. */
+  /** It takes no further request: its target is outdated, or it may be logged in for an unknown client. */
   isSpent = false;
   hasHead = false;
   openedAt: number;
@@ -63,6 +63,10 @@ export class Http1Upstream implements ConnHandler, Server {
   constructor(pool: ConnectionPool) {
     this.#pool = pool;
     this.openedAt = pool.now();
+  }
+
+  get address(): string {
+    return this.isConnected ? this.conn.address : "";
   }
 
   /** Assigns a request, which the caller then writes. */

@@ -15,6 +15,7 @@ import type { Conn, ConnHandler, SocketError } from "../sockets.ts";
 import { FLAG_END } from "../stream/frames.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { Millis } from "../types.ts";
+import type { LocalInstance } from "../view.ts";
 import type { PoolOptions } from "./http1-pool.ts";
 import { Http2UpstreamRequest } from "./http2-upstream-request.ts";
 import type { InboundAttempt } from "./inbound-attempt.ts";
@@ -43,7 +44,9 @@ const ADDED_FIELDS = 5;
 
 export class Http2Pool<Target> {
   readonly name: string;
-  readonly #target: Target;
+  readonly target: Target;
+  /** The instance that it has served last, as several may share a target. */
+  user: LocalInstance | undefined;
   readonly #isSecure: boolean;
   readonly #options: PoolOptions<Target>;
   readonly #connections = new Set<SharedConnection>();
@@ -53,7 +56,7 @@ export class Http2Pool<Target> {
   constructor(target: Target, options: PoolOptions<Target>, isSecure: boolean) {
     this.#isSecure = isSecure;
     this.name = options.dialer.nameOf(target);
-    this.#target = target;
+    this.target = target;
     this.#options = options;
   }
 
@@ -65,7 +68,7 @@ export class Http2Pool<Target> {
     end: number,
     attempt: InboundAttempt,
     hasDeadline: boolean,
-  ): void {
+  ): Http2UpstreamRequest {
     const served = new Http2UpstreamRequest(stream, this.name, attempt, this.#options.clock);
     served.isSecure = this.#isSecure;
     served.hasDeadline = hasDeadline;
@@ -75,6 +78,7 @@ export class Http2Pool<Target> {
     const connection = this.#choose((word & FLAG_END) === 0, isRisky);
     if (connection instanceof GrapevineError) served.fail(connection);
     else connection.start(served, word, at, end);
+    return served;
   }
 
   #isHeadLarge(): boolean {
@@ -119,6 +123,13 @@ export class Http2Pool<Target> {
     for (const connection of [...this.#connections]) connection.end(error);
   }
 
+  /** The connections to these addresses take no more requests, and close with their last. */
+  retire(isOutdated: (address: string) => boolean): void {
+    for (const connection of this.#connections) {
+      if (isOutdated(connection.address)) connection.retire();
+    }
+  }
+
   sweep(now: number): void {
     const { connectTimeoutMs, responseHeadIdleMs, idleMsMax } = this.#options.limits;
     for (const connection of [...this.#connections]) {
@@ -158,7 +169,7 @@ export class Http2Pool<Target> {
     });
     connection.isRisky = isRisky;
     try {
-      connection.open(this.#options.dialer.dial(this.#target, connection), flushSoon);
+      connection.open(this.#options.dialer.dial(this.target, connection), flushSoon);
     } catch (error) {
       const message = `cannot connect to ${this.name}: ${String(error)}`;
       return new GrapevineError("upstream_refused", message);
@@ -205,6 +216,14 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
     const { now } = this.#owner;
     this.#http2 = new Http2Connection(conn, this, { isServer: false, now, flushSoon });
     this.#http2.start();
+  }
+
+  get address(): string {
+    return this.isConnected ? this.#conn.address : "";
+  }
+
+  retire(): void {
+    this.#isGoing = true;
   }
 
   get size(): number {
@@ -260,6 +279,7 @@ class SharedConnection implements ConnHandler, ConnectionOwner {
   #enter(served: Http2UpstreamRequest): void {
     this.#usedAt = served.movedAt = served.enteredAt = this.#owner.now();
     served.entry = this.#served.add(served);
+    served.server = this;
   }
 
   isUnused(now: number, forMs: number): boolean {

@@ -57,6 +57,7 @@ export class Http2UpstreamRequest implements StreamEnd, StreamHandler {
   /** The header block of a request that waits for its stream. */
   #heldBlock: Uint8Array | undefined;
   #http2!: Http2Stream;
+  server: { readonly address: string } | undefined;
   /** Its place among the requests on its connection. */
   entry: ListEntry<Http2UpstreamRequest> | undefined;
   /** Parts of the request body that wait for the instance's window. */

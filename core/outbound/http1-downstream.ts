@@ -128,6 +128,7 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
   }
 
   onSweep(now: number): void {
+    if (this.#tunnel !== undefined && this.#mode.kind !== "gateway") this.#request?.checkRoute();
     if (this.#isBackedUp) return;
     if (this.#deadline === SINCE_NOW) this.#deadline = now + this.#context.limits.idleTimeoutMs;
     const isHalfOpen = this.#tunnel?.hasAnswerEnd === true;

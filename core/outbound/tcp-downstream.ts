@@ -16,7 +16,7 @@ export class TcpDownstream implements ConnHandler, Caller, ListenedConnection {
   readonly #requests: Requests;
   readonly #context: ClientContext;
   readonly #mode: FixedMode;
-  readonly #serverName: string | undefined;
+  #serverName: string | undefined;
   readonly #body = new BodyReader();
   #conn!: Conn;
   #request!: Request;
@@ -42,7 +42,8 @@ export class TcpDownstream implements ConnHandler, Caller, ListenedConnection {
     const head = tunnelHead(`${label}.${namespace}.${MESH_DOMAIN}:${port}`);
     const destination = destinationOfListener(this.#mode);
     const { remote } = conn;
-    const entry = entryOf(this.#mode, this.#serverName ?? conn.serverName);
+    this.#serverName ??= conn.serverName;
+    const entry = entryOf(this.#mode, this.#serverName);
     const front = { head, destination, key: undefined, listener, remote, entry, user };
     this.#request = this.#requests.create(front, this.#body, this);
     this.#request.begin(0, 0);
@@ -57,6 +58,7 @@ export class TcpDownstream implements ConnHandler, Caller, ListenedConnection {
   }
 
   onSweep(now: number): void {
+    this.#request.checkRoute(entryOf(this.#mode, this.#serverName));
     if (this.#conn.queuedBytes > 0) this.#movedAt = now;
     if (this.#tunnel?.hasAnswerEnd !== true || now - this.#movedAt <= HALF_OPEN_MS) return;
     // A reset would discard what the kernel has not delivered yet.

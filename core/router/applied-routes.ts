@@ -26,6 +26,7 @@ import type {
   Forwarding,
   RouteDecision,
   RoutedRequest,
+  RouteTable,
   Routing,
 } from "./routing.ts";
 import type { Services } from "./services.ts";
@@ -55,6 +56,9 @@ export class AppliedRoutes {
   #pin: ConnectionPin | undefined;
   /** The instance was chosen for the sake of a session or a login, not by the caller. */
   #isSticky = false;
+  /** The routes with which a TCP connection was last compared, and since when none has led to its service. */
+  #comparedWith: RouteTable | undefined;
+  #strandedAt: number | undefined;
 
   constructor(options: AppliedRoutesOptions) {
     this.#options = options;
@@ -105,6 +109,26 @@ export class AppliedRoutes {
     this.#forwarding = decision;
     this.#isSticky = decision.session !== undefined;
     return undefined;
+  }
+
+  /** For an open TCP connection: how long its routes have led elsewhere; undefined if they do not. */
+  strandedMs(request: OutboundRequest, entry: GatewayEntry | undefined): number | undefined {
+    const { destination: dialled, head, user } = request;
+    const chosen = this.#destination;
+    if (dialled.kind !== "mesh" || chosen.kind !== "mesh" || dialled.instance !== undefined) {
+      return undefined;
+    }
+    const { clock, routing, namespace } = this.#options;
+    const found =
+      entry?.table ?? routing().find(dialled.service, dialled.port, user?.namespace ?? namespace);
+    const table = found?.kind === "stream" ? found : undefined;
+    if (table === undefined || table !== this.#comparedWith) {
+      const services = table?.preview(routedRequest(head, dialled.port, entry)).services;
+      const isLed = services?.includes(chosen.service) ?? dialled.service === chosen.service;
+      this.#comparedWith = table;
+      this.#strandedAt = isLed ? undefined : (this.#strandedAt ?? clock.now());
+    }
+    return this.#strandedAt === undefined ? undefined : clock.now() - this.#strandedAt;
   }
 
   /** Leads the request to where its client's connection has logged in. `logsIn`: it tries to now. */

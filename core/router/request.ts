@@ -26,7 +26,12 @@ import {
   grpcStatusOfCancel,
   grpcStatusOfHttp,
 } from "../http2/grpc.ts";
-import { LASTING_CALL_MS, RESPONSE_HEAD_IDLE_MS, RESPONSE_HEAD_SLACK_MS } from "../limits.ts";
+import {
+  DRAIN_TIMEOUT_MS,
+  LASTING_CALL_MS,
+  RESPONSE_HEAD_IDLE_MS,
+  RESPONSE_HEAD_SLACK_MS,
+} from "../limits.ts";
 import type { CarrierWaiter } from "../link/peer-record.ts";
 import { isActorService } from "../names.ts";
 import type { DecisionRecord, Draft } from "../record.ts";
@@ -55,7 +60,13 @@ import { Attempts, type NextAttempt } from "./attempts.ts";
 import type { Caller } from "./caller.ts";
 import type { CandidateChoice, CandidateSearch } from "./candidates.ts";
 import type { ExternalHost } from "./external-hosts.ts";
-import { blankFront, copyFront, type OutboundRequest, workloadOf } from "./front.ts";
+import {
+  blankFront,
+  copyFront,
+  type GatewayEntry,
+  type OutboundRequest,
+  workloadOf,
+} from "./front.ts";
 import { DelayedEnd } from "./injected-faults.ts";
 import { Mirror } from "./mirror.ts";
 import { Outgoing } from "./outgoing.ts";
@@ -291,6 +302,24 @@ export class Request implements StreamEnd, CarrierWaiter {
     if (this.#isDone && this.#rest === undefined) return;
     this.#outgoing.endBody(at, end);
     for (const mirror of this.#mirrors) mirror.endBody(at, end);
+  }
+
+  /**
+   * Ends an open TCP connection once its routes have led elsewhere for the drain timeout. `entry`: the
+   * present one of its Gateway.
+   */
+  checkRoute(entry?: GatewayEntry): void {
+    if (this.#isDone || !this.#isHeadForwarded || this.#front.head.kind !== "tcp") return;
+    const { drainTimeoutMs = DRAIN_TIMEOUT_MS } = this.#owner.options;
+    const strandedMs = this.#routes.strandedMs(this.#front, entry);
+    if (strandedMs === undefined || strandedMs < drainTimeoutMs) return;
+    const message = `no route leads to ${this.#nameOfTarget()} any more`;
+    const error = new GrapevineError("no_route", message, { executed: "unknown" });
+    const stream = this.#stream;
+    const now = this.#now();
+    this.#attempt?.canceled(now - this.#startedAt, now);
+    this.#fail(error);
+    stream?.reset(error);
   }
 
   /** Ends the caller's direction of a tunnel. */

@@ -39,6 +39,8 @@ export interface RequestsOptions extends ChoiceOptions {
   readonly egress: () => "allow" | "deny";
   /** The share of traces started here that are marked as sampled, from 0 to 1. */
   readonly sampledShare: number;
+  /** How long a TCP connection may outlive its route. Default DRAIN_TIMEOUT_MS. */
+  readonly drainTimeoutMs?: number | undefined;
   /** By default, the trace fields that a client has sent are passed on unchanged. */
   readonly propagation?: Propagation | undefined;
   /**

@@ -21,6 +21,8 @@ export interface ServiceSettings {
   readonly ejects: boolean;
   /** Safe requests that wait for unusually long are sent to a second instance. */
   readonly hedges: boolean;
+  /** Connections to an instance are closed when it fails its check. */
+  readonly closesUnhealthy: boolean;
   /** Time in which new and returning instances get their full share of requests. */
   readonly slowStartMs: number;
   /** Retries allowed per request, and those per second that are always allowed. */
@@ -45,6 +47,7 @@ export const SERVICE_DEFAULTS: ServiceSettings = {
   isConfined: false,
   ejects: true,
   hedges: true,
+  closesUnhealthy: false,
   slowStartMs: 10_000,
   retryShare: 0.2,
   retriesPerSecondMin: 10,

@@ -20,6 +20,8 @@ export interface Addressed {
 export interface OpeningExtension {
   /** The services through which the caller reached the instance, besides the instance's own. */
   readonly addressed: readonly Addressed[];
+  /** The one of them whose selector chose the instance. */
+  readonly selecting?: ServiceKey | undefined;
   /** Names the client connection that owns the connection to the instance; "" if that is shared. */
   readonly pin: string;
   /** The Gateway whose client certificate an instance that speaks TLS is to get; mostly "". */
@@ -40,7 +42,13 @@ export interface ExtensionFields {
   readonly gateway?: string | undefined;
 }
 
-export const NO_EXTENSION: OpeningExtension = { addressed: [], pin: "", gateway: "", pod: "" };
+export const NO_EXTENSION: OpeningExtension = {
+  addressed: [],
+  selecting: undefined,
+  pin: "",
+  gateway: "",
+  pod: "",
+};
 
 /** A frame has no room for a second path of full length. */
 const PATH_CHARS_MAX = 8 * 1024;
@@ -83,5 +91,11 @@ export const parseExtension = memoize((text): OpeningExtension => {
   ]
     .filter(({ service }) => service !== "")
     .map((each) => ({ ...each, service: internalize(each.service) as ServiceKey }));
-  return { addressed, pin, gateway, pod };
+  return {
+    addressed,
+    selecting: (selecting || undefined) as ServiceKey | undefined,
+    pin,
+    gateway,
+    pod,
+  };
 });

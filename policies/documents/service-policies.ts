@@ -42,6 +42,7 @@ export const SERVICE_POLICY = object(
     locality: object({ prefer: choice("Zone", "None"), confine: choice("Region", "None") }),
     ejection: choice("Auto", "Off"),
     hedging: choice("Auto", "Off"),
+    onUnhealthy: choice("KeepConnections", "CloseConnections"),
     slowStart: DURATION,
     retryBudget: object({ percent: integer(0, 100), minPerSecond: integer(0, 10_000) }),
     admission: object({

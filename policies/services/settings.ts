@@ -29,6 +29,7 @@ interface ServicePolicySpec {
   readonly locality?: { readonly prefer?: "Zone" | "None"; readonly confine?: "Region" | "None" };
   readonly ejection?: "Auto" | "Off";
   readonly hedging?: "Auto" | "Off";
+  readonly onUnhealthy?: "KeepConnections" | "CloseConnections";
   readonly slowStart?: string;
   readonly retryBudget?: { readonly percent?: number; readonly minPerSecond?: number };
   readonly admission?: {
@@ -127,6 +128,7 @@ function readSettings(document: PolicyDocument): ServiceSettings | undefined {
     isConfined: locality.confine === "Region",
     ejects: spec.ejection !== "Off",
     hedges: spec.hedging !== "Off",
+    closesUnhealthy: spec.onUnhealthy === "CloseConnections",
     slowStartMs: slowStart === undefined ? slowStartMs : durationMs(slowStart),
     retryShare: retryBudget.percent === undefined ? retryShare : retryBudget.percent / 100,
     retriesPerSecondMin: retryBudget.minPerSecond ?? retriesPerSecondMin,

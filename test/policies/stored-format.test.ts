@@ -74,6 +74,12 @@ describe("the stored format", () => {
     expect(storedFormatOf(documents)).toEqual({ format: 2, reasons });
   });
 
+  it("is 4 only while a ServicePolicy closes connections", () => {
+    const formatOf = (onUnhealthy: string) =>
+      storedFormatOf([stored("ServicePolicy", "db", { onUnhealthy })]).format;
+    expect(["KeepConnections", "CloseConnections"].map(formatOf)).toEqual([1, 4]);
+  });
+
   it("is found for objects of any shape", () => {
     const field = fc.constantFrom("targetRefs", "parentRefs", "rules", "selector", "deny");
     const document = fc

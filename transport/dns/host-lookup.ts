@@ -7,10 +7,11 @@ import type { LookupAddress } from "node:dns";
 import { lookup, Resolver } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
+import type { ResolvedAddress } from "../../core/dns/followed-name.ts";
 import { isLoopback } from "../addresses.ts";
 import { modifiedAt, RESOLV_CONF, readSearch, searchedNames } from "./resolv-conf.ts";
 
-type Addresses = readonly LookupAddress[];
+export type Addresses = readonly (LookupAddress & ResolvedAddress)[];
 
 export interface LookupSources {
   readonly hostsFile: string;
@@ -86,10 +87,12 @@ export class HostLookup {
     let timer: NodeJS.Timeout | undefined;
     const results = await Promise.allSettled(
       ([4, 6] as const).map(async (family) => {
-        const found = await (family === 4 ? resolver.resolve4(name) : resolver.resolve6(name));
+        const found = await (family === 4
+          ? resolver.resolve4(name, { ttl: true })
+          : resolver.resolve6(name, { ttl: true }));
         if (found.length > 0)
           timer ??= setTimeout(() => resolver.cancel(), OTHER_FAMILY_MS[family]);
-        return found.map(addressOf);
+        return found.map(({ address, ttl }) => ({ address, family, ttlMs: ttl * 1_000 }));
       }),
     );
     clearTimeout(timer);

@@ -11,7 +11,7 @@ import { sep } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
 import type { ExternalTls } from "../../core/router/external-hosts.ts";
 import { isOfThisHost } from "../addresses.ts";
-import { lookupHost } from "../dns/host-lookup.ts";
+import { type Addresses, lookupHost } from "../dns/host-lookup.ts";
 import { raceAddresses } from "./address-race.ts";
 import { connectSecurely } from "./client-tls.ts";
 
@@ -53,7 +53,7 @@ export function targetKey(target: UpstreamTarget): string {
 
 /** What a dial needs of the host. Tests pass one that cannot leave loopback. */
 export interface Network {
-  lookup(host: string): Promise<readonly LookupAddress[]>;
+  lookup(host: string): Promise<Addresses>;
   connect(options: TcpOptions, tls: ExternalTls | undefined): net.Socket;
 }
 

@@ -1,9 +1,17 @@
 /** Opens connections to instances and to servers outside the mesh, for the data path. */
-import type { Socket } from "node:net";
+import { isIP, type Socket } from "node:net";
 import { SMALL_BYTES } from "../../core/link/held-bytes.ts";
 import type { Dialer } from "../../core/sockets.ts";
+import { FollowedNames } from "../dns/followed-names.ts";
 import { ATTEMPT_EVENT } from "../http/address-race.ts";
-import { dial, SYSTEM_NETWORK, targetKey, targetName, type UpstreamTarget } from "../http/dial.ts";
+import {
+  dial,
+  type Network,
+  SYSTEM_NETWORK,
+  targetKey,
+  targetName,
+  type UpstreamTarget,
+} from "../http/dial.ts";
 import { LocalEnds } from "../http/local-ends.ts";
 import type { AcceptedSocket } from "./bare-socket.ts";
 import { dialConn } from "./net-conn.ts";
@@ -24,8 +32,20 @@ export function createNetDialer(network = SYSTEM_NETWORK): NetDialer {
   const onAttempt = (socket: Socket) => attempts.add(socket);
   /** An instance has the same target object until its registration changes. */
   const keys = new WeakMap<UpstreamTarget, string>();
+  const names = new FollowedNames(
+    (host) => network.lookup(host),
+    () => performance.now(),
+  );
+  const followed: Network = {
+    lookup: (host) => names.lookup(host),
+    connect: (options, tls) => network.connect(options, tls),
+  };
   return {
     nameOf: targetName,
+    follow: (target) => {
+      if ("unix" in target || isIP(target.host) !== 0) return undefined;
+      return (address) => (address === "" ? "current" : names.standingOf(target.host, address));
+    },
     keyOf: (target) => {
       const key = keys.get(target) ?? targetKey(target);
       keys.set(target, key);
@@ -43,7 +63,7 @@ export function createNetDialer(network = SYSTEM_NETWORK): NetDialer {
             keepAlive: true,
             keepAliveInitialDelay: KEEP_ALIVE_PROBE_MS,
           },
-          network,
+          followed,
         );
         ends.add(socket);
         return socket.on(ATTEMPT_EVENT, onAttempt);

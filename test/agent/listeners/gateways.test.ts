@@ -49,7 +49,7 @@ beforeEach(async () => {
     gateways: listeners,
   };
   const parts = {
-    config: { labels: { gateway: "true" }, bind: { host: "127.0.0.1" } },
+    config: { labels: { gateway: "true" }, bind: { host: "127.0.0.1" }, drainTimeoutMs: 15_000 },
     trust: { identity },
     claimPorts: async (ports: ReadonlySet<number>) => void claims.push([...ports]),
     log: new Log({ level: "info", sink, readable: false }),

@@ -295,6 +295,7 @@ export const SAMPLES: readonly PolicyObject[] = [
     locality: { prefer: "None", confine: "Region" },
     ejection: "Off",
     hedging: "Off",
+    onUnhealthy: "CloseConnections",
     slowStart: "1s",
     retryBudget: { percent: 1, minPerSecond: 1 },
     admission: { mode: "Observe", maxConcurrent: 5, sheddable: [CONDITION] },

@@ -118,6 +118,12 @@ spec:
                     - Auto
                     - "Off"
                   nullable: true
+                onUnhealthy:
+                  type: string
+                  enum:
+                    - KeepConnections
+                    - CloseConnections
+                  nullable: true
                 slowStart:
                   type: string
                   nullable: true
