@@ -21,8 +21,17 @@ export function isWaitCanceled({ routine, message = "" }: Notice): boolean {
 /** True. A role or pool may have turned warnings off; this turns them on for the transaction. */
 export const HEAR_WARNINGS = "set_config('client_min_messages', 'warning', true) IS NOT NULL";
 
-export const MAY_EMIT_MESSAGES = `SELECT bool_and(has_function_privilege(oid, 'execute')) AS may
+export const STANDBY_SETUP = `SELECT current_setting('synchronous_standby_names') <> '' AS has_standby,
+  bool_and(has_function_privilege(oid, 'execute')) AS may_emit
   FROM pg_proc WHERE proname = 'pg_logical_emit_message'`;
+
+/** Once a standby is set, this is the id of no store, so a function refuses the call before it reads. */
+export const STORE_ID_WITHOUT_STANDBY = "$1::text || current_setting('synchronous_standby_names')";
+
+/** As an argument, a true `expression` is evaluated even if the function returns no rows. */
+export function storeIdAfter(expression: string): string {
+  return `CASE WHEN ${expression} THEN $1::text END`;
+}
 
 /**
  * An expression that is true, and makes its transaction wait for the standby. It runs once in a

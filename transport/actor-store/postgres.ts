@@ -31,7 +31,13 @@ import { binaryArray } from "./postgres-arrays.ts";
 import { PostgresConnection } from "./postgres-connection.ts";
 import { DUE_ACTORS, FIND_REMINDERS, NOTE_TRIES } from "./postgres-messages.ts";
 import { COMMIT_LISTS, LISTS, type ListName, SCHEMA, SQL_TYPES } from "./postgres-schema.ts";
-import { barrierSql, HEAR_WARNINGS, MAY_EMIT_MESSAGES } from "./postgres-standby.ts";
+import {
+  barrierSql,
+  HEAR_WARNINGS,
+  STANDBY_SETUP,
+  STORE_ID_WITHOUT_STANDBY,
+  storeIdAfter,
+} from "./postgres-standby.ts";
 
 type Operations = { readonly [Name in Operation]: (input: Input<Name>) => Promise<Output<Name>> };
 type Bytes = Uint8Array;
@@ -56,11 +62,11 @@ export async function openPostgres(
     const [{ id, format } = {}] = await query("SELECT * FROM grapevine.store");
     if (Number(format) > STORE_FORMAT) throw tooNew(name, Number(format));
     if (typeof id !== "string") throw damaged(name, "it has no id");
-    const [{ may } = {}] = await query(MAY_EMIT_MESSAGES);
-    const barrier = barrierSql(may === true);
-    const functions = functionsOf(connection, id, barrier);
+    const [{ may_emit, has_standby } = {}] = await query(STANDBY_SETUP);
+    const barrier = barrierSql(may_emit === true);
+    const functions = functionsOf(connection, id, has_standby === true);
     const operations = {
-      ...readOperations(functions),
+      ...readOperations(functions, barrier),
       ...writeOperations(functions),
       ...messageOperations(connection, id),
       ...operatorOperations(connection),
@@ -140,31 +146,51 @@ function arraysOf(list: ListName, items: readonly object[]): Buffer[] {
   );
 }
 
+/** The select list of a call, and the expression that passes the store's id, which is `$1`. */
+interface CallForm {
+  readonly select: string;
+  readonly storeId: string;
+}
+
+const WRITING: CallForm = { select: "*", storeId: storeIdAfter(HEAR_WARNINGS) };
+const READING: CallForm = { select: "*", storeId: "$1" };
+
 /** Calls the functions of the schema. */
-function functionsOf(connection: PostgresConnection, id: string, barrier: string) {
-  /** `first` is an expression that is true. It is evaluated even if the function returns no rows. */
-  const call = (name: string, values: readonly unknown[], select = "*", first = HEAR_WARNINGS) => {
-    const store = first === "" ? "$1" : `CASE WHEN ${first} THEN $1::text END`;
-    const marks = [store, ...values.map((_value, at) => `$${at + 2}`)].join(", ");
+function functionsOf(connection: PostgresConnection, id: string, mayHaveStandby: boolean) {
+  const call = (name: string, values: readonly unknown[], { select, storeId } = WRITING) => {
+    const marks = [storeId, ...values.map((_value, at) => `$${at + 2}`)].join(", ");
     return connection.query(`SELECT ${select} FROM grapevine.${name}(${marks}) AS answer`, [
       id,
       ...values,
     ]);
   };
   /** The rows that belong to each item. */
-  const lookUp = async (
-    name: string,
-    list: ListName,
-    items: readonly object[],
-    select = "*",
-    first = "",
-  ) => {
+  const lookUp = async (name: string, list: ListName, items: readonly object[], form = READING) => {
     const groups = items.map((): SqlRow[] => []);
-    for (const row of await call(name, arraysOf(list, items), select, first))
+    for (const row of await call(name, arraysOf(list, items), form))
       groups[Number(row["ord"]) - 1]?.push(row);
     return groups;
   };
-  return { call, lookUp, barrier };
+  let needsBarrier = mayHaveStandby;
+  /** Planning a barrier takes a fifth of a lookup, so it is left out until there is a standby. */
+  const lookUpSafely = async (
+    name: string,
+    list: ListName,
+    items: readonly object[],
+    withBarrier: CallForm,
+    select = "*",
+  ) => {
+    if (!needsBarrier) {
+      try {
+        return await lookUp(name, list, items, { select, storeId: STORE_ID_WITHOUT_STANDBY });
+      } catch (error) {
+        if ((error as GrapevineError).short !== "store_mismatch") throw error;
+        needsBarrier = true;
+      }
+    }
+    return await lookUp(name, list, items, withBarrier);
+  };
+  return { call, lookUp, lookUpSafely };
 }
 
 type Functions = ReturnType<typeof functionsOf>;
@@ -173,13 +199,17 @@ type Functions = ReturnType<typeof functionsOf>;
  * A read waits for the standby if an answer could rest on its result. A token only confirms a state that
  * is safe already, and without a row, receipt or message, there is nothing that a failover could undo.
  */
-function readOperations({ lookUp, barrier }: Functions) {
-  const safeRows = `*, ${barrier} AS is_safe`;
-  const safeMessages = `ord, read_at_ms, (message).*,
-    CASE WHEN (message).id IS NOT NULL THEN ${barrier} END AS is_safe`;
+function readOperations({ lookUp, lookUpSafely }: Functions, barrier: string) {
+  const ifFound = { ...READING, select: `*, ${barrier} AS is_safe` };
+  const always = { ...READING, storeId: storeIdAfter(barrier) };
+  const messages = "ord, read_at_ms, (message).*";
+  const ifMessage = {
+    ...READING,
+    select: `${messages}, CASE WHEN (message).id IS NOT NULL THEN ${barrier} END AS is_safe`,
+  };
   return {
     load: async (actors) =>
-      (await lookUp("load", "actor", actors, safeRows)).map(
+      (await lookUpSafely("load", "actor", actors, ifFound)).map(
         ([{ token = ABSENT, version = 0, state = null } = {}]) => ({
           token: Number(token),
           version: Number(version),
@@ -189,7 +219,7 @@ function readOperations({ lookUp, barrier }: Functions) {
     tokens: async (actors) =>
       (await lookUp("tokens", "actor", actors)).map(([row]) => Number(row?.["token"] ?? ABSENT)),
     receipts: async (wanted) =>
-      (await lookUp("find_receipts", "wanted", wanted, safeRows)).map(([row], at) => {
+      (await lookUpSafely("find_receipts", "wanted", wanted, ifFound)).map(([row], at) => {
         const { fingerprint, result } = (row ?? {}) as { fingerprint: Bytes; result: Bytes };
         return row ? { id: wanted[at]?.id ?? "", fingerprint, result } : null;
       }),
@@ -202,12 +232,12 @@ function readOperations({ lookUp, barrier }: Functions) {
         reverse: Number(range.reverse),
       }));
       // An entry may be missing because of a deletion that the standby lacks.
-      return (await lookUp("find_entries", "span", spans, "*", barrier)).map((rows, at) =>
+      return (await lookUpSafely("find_entries", "span", spans, always)).map((rows, at) =>
         sortedEntries(rows, ranges[at]?.reverse === true),
       );
     },
     inboxes: async (actors) =>
-      (await lookUp("inboxes", "actor", actors, safeMessages)).map(inboxOf),
+      (await lookUpSafely("inboxes", "actor", actors, ifMessage, messages)).map(inboxOf),
   } satisfies Partial<Operations>;
 }
 

@@ -192,6 +192,24 @@ describe.skipIf(isMissing("postgres", "pgbouncer"))("a commit that the standby l
     await expect.poll(() => seen, PATIENTLY).toContain(UNSAFE);
   });
 
+  it("is not read by a host that began before the standby was required", async () => {
+    const url = await primary.database();
+    await primary.sql("ALTER SYSTEM RESET synchronous_standby_names");
+    await primary.sql("SELECT pg_reload_conf()");
+    const setting = () => primary.sql("SHOW synchronous_standby_names");
+    await expect.poll(setting, PATIENTLY).toEqual([{ synchronous_standby_names: "" }]);
+    await using early = await host(url);
+    await primary.requireStandby();
+    await using writer = await host(url);
+    await counterOf(writer).add(1);
+    {
+      await using _ = await withoutStandby();
+      await commitUnsafely(writer, url, cancel);
+      expect(await during(cancel, learn(early, BRIEFLY))).not.toContain(UNSAFE);
+    }
+    expect(await counterOf(early, { ...PATIENT, idempotencyKey: "third" }).read()).toBe(UNSAFE);
+  });
+
   it("is shown by no command, and a change that it lacks is no success", async () => {
     await using fleet = new Fleet();
     const url = await primary.database();
