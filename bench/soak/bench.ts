@@ -19,6 +19,8 @@ const AS_INSTALLED = { NODE_OPTIONS: `${INSPECTED.NODE_OPTIONS} --max-semi-space
 const DEFAULT_MINUTES = 40;
 const SAMPLES = 20;
 const FAST = 10;
+/** At the usual speed. An instance lives for ten seconds at any speed. */
+const INSTANCES_AT_A_TIME = 20;
 const PAUSES_MS = {
   request: 40,
   misdial: 40,
@@ -104,7 +106,9 @@ export async function run(options: BenchOptions): Promise<Outcome> {
   await using fleet = new Fleet();
   const a = await fleet.agent("a", { env: AS_INSTALLED });
   const b = await fleet.agent("b", { env: AS_INSTALLED, join: a.bind });
-  const churn = new Churn(fleet, [a, b], await fleet.server((_, response) => response.end("ok")));
+  const port = await fleet.server((_, response) => response.end("ok"));
+  const speed = options.only === "fast" ? FAST : 1;
+  const churn = new Churn(fleet, [a, b], port, INSTANCES_AT_A_TIME * speed);
   await churn.prepare();
   const over = new AbortController();
   for (const agent of [a, b]) {
@@ -116,8 +120,7 @@ export async function run(options: BenchOptions): Promise<Outcome> {
   const churning = Object.entries(PAUSES_MS).map(async ([step, pauseMs]) => {
     while (!over.signal.aborted) {
       await churn[step as keyof typeof PAUSES_MS]();
-      const ms = options.only === "fast" ? pauseMs / FAST : pauseMs;
-      await sleep(ms, undefined, { signal: over.signal }).catch(() => {});
+      await sleep(pauseMs / speed, undefined, { signal: over.signal }).catch(() => {});
     }
   });
   const watching = Promise.all([a, b].map((agent) => watch(agent, options)));

@@ -5,7 +5,6 @@ import { type AgentProcess, eventually, type Fleet, get } from "../../test/integ
 import { callApi } from "../harness/local-api.ts";
 import { SHAPES } from "../sizes/policies.ts";
 
-const INSTANCES_AT_A_TIME = 20;
 const POLICIES_AT_A_TIME = 20;
 /** Names of policies recur, because a deletion is meant to be remembered for months. */
 const POLICY_NAMES = 100;
@@ -18,11 +17,22 @@ export class Churn {
   readonly #fleet: Fleet;
   readonly #agents: readonly [AgentProcess, AgentProcess];
   readonly #port: number;
+  readonly #instancesAtATime: number;
   readonly #connections = new Agent({ keepAlive: true });
   #visitor: AgentProcess | undefined;
 
-  /** `port`: where the service of all instances listens. */
-  constructor(fleet: Fleet, agents: readonly [AgentProcess, AgentProcess], port: number) {
+  /**
+   * `port`: where the service of all instances listens. Requests go to instances in the middle of their
+   * life, of which `instancesAtATime` must make several seconds: an agent whose instances change
+   * constantly tells the others only once a second.
+   */
+  constructor(
+    fleet: Fleet,
+    agents: readonly [AgentProcess, AgentProcess],
+    port: number,
+    instancesAtATime: number,
+  ) {
+    this.#instancesAtATime = instancesAtATime;
     this.#fleet = fleet;
     this.#agents = agents;
     this.#port = port;
@@ -30,9 +40,9 @@ export class Churn {
 
   /** Registers the first instances, so that no request asks for a service that never existed. */
   async prepare(): Promise<void> {
-    while (this.counts.instances < INSTANCES_AT_A_TIME) await this.replaceInstance();
+    while (this.counts.instances < this.#instancesAtATime) await this.replaceInstance();
     for (const agent of this.#agents) {
-      for (let at = 0; at < INSTANCES_AT_A_TIME; at += 1) {
+      for (let at = 0; at < this.#instancesAtATime; at += 1) {
         const ask = () => get(agent, `http://${serviceOf(at)}.mesh/`);
         await eventually(serviceOf(at), 20_000, ask, ({ status }) => status === 200);
       }
@@ -47,7 +57,7 @@ export class Churn {
     const check = { type: "tcp" };
     await callApi(agent, "PUT", pathOf(at), { ports: [{ port: this.#port }], check });
     this.counts.instances += 1;
-    const old = at - INSTANCES_AT_A_TIME;
+    const old = at - this.#instancesAtATime;
     if (old >= 0) await callApi(agent, "DELETE", pathOf(old));
   }
 
@@ -77,7 +87,7 @@ export class Churn {
   async request(): Promise<void> {
     const asking = Array.from({ length: REQUESTS_AT_A_TIME }, async (_, next) => {
       const at = this.counts.requests++;
-      const service = serviceOf(this.counts.instances - INSTANCES_AT_A_TIME / 2 - (next >> 1));
+      const service = serviceOf(this.counts.instances - this.#instancesAtATime / 2 - (next >> 1));
       const url = `http://${service}.mesh/items/${at}`;
       const { status, headers } = await get(this.#agentOf(at), url, {}, this.#connections);
       if (status === 200) return;
