@@ -12,7 +12,8 @@ export async function checkCapture(agent: AgentClient): Promise<HostCheck[]> {
     throw error;
   })) as CaptureReport | undefined;
   if (report === undefined || report.source === "off") return [];
-  const { source, problem, namespaces } = report;
+  const { source, problem } = report;
+  const namespaces = report.namespaces.filter(({ state }) => state !== "excluded");
   const noun = source === "kubernetes" ? "pod" : source === "host" ? "host" : "container";
   const others = namespaces.filter(({ state }) => state !== "captured").map(({ name }) => name);
   const found = [

@@ -53,6 +53,7 @@ const ENTRIES: readonly Entry[] = [
   { path: ["report"], load: () => import("./commands/report.ts") },
   { path: ["capture", "list"], load: () => import("./commands/capture-list.ts") },
   { path: ["capture", "clear"], load: () => import("./commands/capture-clear.ts") },
+  { path: ["kubernetes", "ports"], load: () => import("./commands/kubernetes-ports.ts") },
   { path: ["kubernetes", "uninstall"], load: () => import("./commands/kubernetes-uninstall.ts") },
   { path: ["workload", "add"], load: () => import("./commands/workload-add.ts") },
   { path: ["workload", "list"], load: () => import("./commands/workload-list.ts") },

@@ -47,6 +47,9 @@ export interface MemberView {
   readonly since: Millis;
 }
 
+/** Marks an instance without weight that gets requests while its service has no other. */
+export const LAST_RESORT_TAG = "grapevine.dev/last-resort";
+
 export interface InstanceView {
   /** DNS label, unique within the service. */
   readonly id: string;

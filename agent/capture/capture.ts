@@ -10,7 +10,7 @@ import { isAddress, isPort } from "../../transport/capture/rules.ts";
 import { type CaptureTarget, isSameTarget } from "../listeners/captured-targets.ts";
 import { Sequencer } from "../sequencer.ts";
 import { CapturedNamespace, type NamespaceSeams, problemOf } from "./captured-namespace.ts";
-import type { NamespaceState, WantedCapture } from "./wanted.ts";
+import { isGuarding, type NamespaceState, type WantedCapture } from "./wanted.ts";
 
 export interface CaptureOptions extends NamespaceSeams {
   /** Resolves once all threads know the targets. */
@@ -108,7 +108,11 @@ export class Capture {
   #onTick(): void {
     const isDue = performance.now() - this.#verifiedAt >= VERIFY_MS;
     const isUnfinished = this.#hasStaleTargets || this.#problem !== "" || this.#leaving.size > 0;
-    if (isDue || isUnfinished || this.states().some(({ state }) => state !== "captured")) {
+    if (
+      isDue ||
+      isUnfinished ||
+      this.states().some(({ state }) => state === "waiting" || state === "failed")
+    ) {
       void this.#schedule();
     }
   }
@@ -128,8 +132,7 @@ export class Capture {
     const verify = performance.now() - this.#verifiedAt >= VERIFY_MS;
     if (verify) this.#verifiedAt = performance.now();
     const targetsProblem = await problemOf(this.#setTargets(wanted.targets));
-    const isGuarding = wanted.namespaces.some(({ guardedPorts }) => guardedPorts.length > 0);
-    const hosts = isGuarding ? hostAddresses() : [];
+    const hosts = wanted.namespaces.some(isGuarding) ? hostAddresses() : [];
     // The programs of a new namespace are about to make their first calls.
     const isKnown = ({ path }: { path: string }) => Number(this.#namespaces.has(path));
     const inOrder = wanted.namespaces.toSorted((one, other) => isKnown(one) - isKnown(other));
@@ -194,11 +197,12 @@ export class Capture {
     }
   }
 
-  async #guard({ guardedAddresses: addresses }: WantedCapture, verify: boolean): Promise<void> {
-    const text = JSON.stringify(addresses);
+  async #guard(wanted: WantedCapture, verify: boolean): Promise<void> {
+    const { guardedAddresses: addresses, closedAddresses: closed } = wanted;
+    const text = JSON.stringify([addresses, closed]);
     if (addresses === undefined || (text === this.#guardText && !verify)) return;
     this.#guardText = "";
-    await this.#options.parent.ask({ kind: "guard", addresses });
+    await this.#options.parent.ask({ kind: "guard", addresses, closed });
     this.#guardText = text;
   }
 }

@@ -7,7 +7,12 @@ import {
 } from "../../transport/capture/contract.ts";
 import type { ParentLink } from "../../transport/capture/parent-link.ts";
 import type { OpenServiceListener, ServiceListener } from "../listeners/service-listener.ts";
-import type { CapturedCaller, NamespaceState, WantedNamespace } from "./wanted.ts";
+import {
+  type CapturedCaller,
+  isGuarding,
+  type NamespaceState,
+  type WantedNamespace,
+} from "./wanted.ts";
 
 export interface NamespaceSeams {
   readonly parent: Pick<ParentLink, "ask">;
@@ -69,20 +74,23 @@ export class CapturedNamespace {
     targetsVersion: number,
     verify: boolean,
   ): Promise<void> {
-    const { path, name, caller, guardedPorts } = wanted;
+    const { path, name, caller, guardedPorts, openPorts, isExcluded = false } = wanted;
     const resolvers = wanted.resolvers?.slice(0, RESOLVERS_MAX) ?? [];
     // Sockets come first: a call that finds none is repeated only after a second.
-    const waiting = await problemOf(this.#open(caller, resolvers));
+    const waiting = isExcluded ? "" : await problemOf(this.#open(caller, resolvers));
     const rules: NamespaceRules = {
-      isCapturing: true,
+      isCapturing: !isExcluded,
       guardedPorts,
-      hostAddresses: guardedPorts.length === 0 ? [] : hostAddresses,
+      openPorts,
+      hostAddresses: isGuarding(wanted) ? hostAddresses : [],
       // The host's other names must not depend on a server that could not be opened.
       resolvers:
         waiting !== "" && caller !== undefined && caller.workload === undefined ? [] : resolvers,
     };
     const failure = await problemOf(this.#load(rules, targetsVersion, verify));
-    const state = failure !== "" ? "failed" : waiting !== "" ? "waiting" : "captured";
+    if (isExcluded) await this.#closeSockets();
+    const settled = isExcluded ? "excluded" : "captured";
+    const state = failure !== "" ? "failed" : waiting !== "" ? "waiting" : settled;
     this.state = {
       path,
       name,

@@ -32,6 +32,7 @@ export function planContainers(containers: readonly Container[]): PlannedContain
 export function wantedNamespaces(
   planned: readonly PlannedContainer[],
   isGuarded: (service: string) => boolean,
+  plaintextPortsOf: (namespace: string, service: string) => readonly number[] = () => [],
 ): WantedNamespace[] {
   return [...Map.groupBy(planned, ({ container }) => container.namespace)].flatMap(
     ([path, sharing]) => {
@@ -40,9 +41,11 @@ export function wantedNamespaces(
       const guardedPorts = sharing
         .flatMap(({ instances }) => instances)
         .filter(({ namespace, name }) => isGuarded(`${namespace}/${name}`))
-        .flatMap(({ ports }) =>
-          ports.flatMap(({ target }) => ("port" in target ? target.port : [])),
-        );
+        .flatMap(({ namespace, name, ports }) => {
+          const open = plaintextPortsOf(namespace, `${namespace}/${name}`);
+          const own = ports.flatMap(({ target }) => ("port" in target ? target.port : []));
+          return own.filter((port) => !open.includes(port));
+        });
       return {
         path,
         name: sharing

@@ -1,5 +1,6 @@
 /** What a platform asks of Capture, and what it learns in return. */
 import type { HostPort } from "../../transport/addresses.ts";
+import type { ClosedAddress } from "../../transport/capture/contract.ts";
 import type { CaptureTarget } from "../listeners/captured-targets.ts";
 
 /** Who calls from a network namespace. */
@@ -19,8 +20,19 @@ export interface WantedNamespace {
   readonly caller: CapturedCaller | undefined;
   /** Ports that only the namespace itself and this host may dial. */
   readonly guardedPorts: readonly number[];
+  /** If set, all ports but these are guarded. */
+  readonly openPorts?: readonly number[] | undefined;
+  /** Its ports are guarded, but its calls are not captured. */
+  readonly isExcluded?: boolean;
   /** Addresses of its DNS servers. If there are any, the agent answers names of the mesh in their place. */
   readonly resolvers?: readonly string[];
+}
+
+export function isGuarding({
+  guardedPorts,
+  openPorts,
+}: Pick<WantedNamespace, "guardedPorts" | "openPorts">): boolean {
+  return guardedPorts.length > 0 || openPorts !== undefined;
 }
 
 export interface WantedCapture {
@@ -32,6 +44,7 @@ export interface WantedCapture {
   readonly targets: readonly CaptureTarget[];
   /** Addresses of pods to which this host forwards no connections of others, as for a NodePort. */
   readonly guardedAddresses?: readonly HostPort[];
+  readonly closedAddresses?: readonly ClosedAddress[];
 }
 
 export interface NamespaceState {
@@ -39,8 +52,8 @@ export interface NamespaceState {
   readonly name: string;
   /** "" if it is not known, or the host's. */
   readonly workload: string;
-  /** "waiting": calls wait for a listener. "failed": calls may bypass the mesh. */
-  readonly state: "captured" | "waiting" | "failed";
+  /** "waiting": calls wait for a listener. "failed": calls may bypass the mesh. "excluded": they are meant to. */
+  readonly state: "captured" | "waiting" | "failed" | "excluded";
   /** Why it is not captured, or "". */
   readonly problem: string;
 }

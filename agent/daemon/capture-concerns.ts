@@ -43,6 +43,7 @@ export class CaptureConcerns {
       failed: `the calls of ${name} bypass the mesh`,
       waiting: `the calls of ${name} wait`,
       captured: `${name} offers no service`,
+      excluded: `${name} offers no service`,
     };
     return {
       rule: "uncaptured",

@@ -12,7 +12,7 @@ import {
   wantedNamespaces,
 } from "../capture/containers.ts";
 import { engineSocketOf } from "../capture/engine-socket.ts";
-import { isGuarded } from "../capture/guarded.ts";
+import { isGuarded, plaintextPortsOf } from "../capture/guarded.ts";
 import type { AgentConfig } from "../config/config.ts";
 import type { Registration } from "../registrations/registration.ts";
 import type { RegisteredInstance } from "../registrations/row.ts";
@@ -76,7 +76,11 @@ async function followEngine(capture: Capture, parts: AgentParts, socket: string)
   const update = async () => {
     documents = node.policies.documents();
     const policies = node.policies.enforced();
-    const namespaces = wantedNamespaces(planned, (service) => isGuarded(policies, service));
+    const namespaces = wantedNamespaces(
+      planned,
+      (service) => isGuarded(policies, service),
+      (namespace, service) => plaintextPortsOf(policies, namespace, [service]),
+    );
     await capture.set({ namespaces, targets: [] });
   };
   const onEngine = async () => {

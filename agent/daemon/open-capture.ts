@@ -64,6 +64,7 @@ export function openCapture({ parts }: { readonly parts: AgentParts }): Capture 
     },
     onState: ({ name, workload, state, problem }) => {
       if (state === "captured") log.info({ name, workload }, `capturing the calls of ${name}`);
+      else if (state === "excluded") log.info({ name }, `guarding the ports of ${name}`);
       else if (state === "waiting") log.info({ name }, `the calls of ${name} wait: ${problem}`);
       else log.error({ name }, `cannot capture the calls of ${name}: ${problem}`);
     },

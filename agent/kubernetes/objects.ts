@@ -46,11 +46,15 @@ export interface Pod extends KubernetesObject {
 }
 
 export interface Container {
-  readonly ports?: readonly {
-    readonly name?: string;
-    readonly containerPort: number;
-    readonly protocol?: string;
-  }[];
+  readonly ports?: readonly ContainerPort[];
+  /** "Always" makes an init container a sidecar. */
+  readonly restartPolicy?: string;
+}
+
+export interface ContainerPort {
+  readonly name?: string;
+  readonly containerPort: number;
+  readonly protocol?: string;
 }
 
 export interface ServicePort {
@@ -82,6 +86,17 @@ export function keyOf({ metadata }: KubernetesObject): string {
 
 export function isEnrolled({ metadata }: Namespace): boolean {
   return metadata.labels?.[MESH_LABEL] === "enabled";
+}
+
+/** Whether the pod's calls are to stay out of the mesh. */
+export function isOptedOut({ metadata }: Pod): boolean {
+  return metadata.labels?.[MESH_LABEL] === "disabled";
+}
+
+/** Those that keep running, in the order in which Kubernetes looks for the name of a port. */
+export function servingContainersOf({ spec }: Pod): Container[] {
+  const sidecars = spec.initContainers?.filter(({ restartPolicy }) => restartPolicy === "Always");
+  return [...(spec.containers ?? []), ...(sidecars ?? [])];
 }
 
 export function inNamespaces<Item extends KubernetesObject>(

@@ -2,6 +2,7 @@
 import { isActorService } from "../../core/names.ts";
 import { CERTIFICATE_BYTES_MAX, CERTIFICATE_PATTERNS_MAX } from "../../core/trust/certificate.ts";
 import { ISSUER_BYTES_MAX } from "../../core/trust/issuer.ts";
+import { POD_SERVICE } from "../../policies/network/contract.ts";
 import { keyOf, type Pod, type Service, servicesOf, workloadOf } from "./objects.ts";
 
 /** The other fields and the signature take less than 2 KiB. */
@@ -17,8 +18,13 @@ export interface PodRights {
 /**
  * `pods`: those of one node that are in the mesh. What does not fit into a certificate is left out,
  * beginning with the Services of the newest pods, so that one pod cannot cost the whole node its rights.
+ * `guarded`: those of them whose ports are, or may be, offered at their addresses.
  */
-export function rightsOf(pods: readonly Pod[], services: readonly Service[]): PodRights {
+export function rightsOf(
+  pods: readonly Pod[],
+  services: readonly Service[],
+  guarded: readonly Pod[] = [],
+): PodRights {
   const oldestFirst = byAge(pods);
   const byNamespace = Map.groupBy(services, ({ metadata }) => metadata.namespace);
   const offered = oldestFirst.flatMap((pod) =>
@@ -35,7 +41,10 @@ export function rightsOf(pods: readonly Pod[], services: readonly Service[]): Po
       .sort();
   return {
     workloads: fitting(oldestFirst.flatMap((pod) => workloadOf(pod) ?? [])),
-    services: fitting(offered.filter(({ metadata }) => !isActorService(metadata.name)).map(keyOf)),
+    services: fitting([
+      ...offered.filter(({ metadata }) => !isActorService(metadata.name)).map(keyOf),
+      ...byAge(guarded).map(({ metadata }) => `${metadata.namespace}/${POD_SERVICE}`),
+    ]),
   };
 }
 

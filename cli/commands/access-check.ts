@@ -3,6 +3,8 @@
 import { isActorService, parseActorType } from "../../core/actors/definition.ts";
 import type { PolicyObject } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
+import { fieldsAt, valueAt } from "../../policies/documents/fields.ts";
+import { isPort } from "../../transport/capture/rules.ts";
 import { type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { FILE_FLAGS, readPolicyFiles, warn } from "../policy-files.ts";
@@ -43,6 +45,12 @@ export const command: Command = {
       required: true,
       complete: "services",
     },
+    {
+      name: "port",
+      kind: "one",
+      placeholder: "PORT",
+      summary: "for rules with ports: that of the service, or of its pods",
+    },
     ...FILE_FLAGS,
   ],
   examples: [
@@ -54,6 +62,10 @@ export const command: Command = {
     const from = values.one("from") ?? "";
     if (!CALLER.test(from)) {
       throw usageError(`--from: expects NAMESPACE/NAME or node:NAME, not "${from}"`);
+    }
+    const port = values.has("port") ? Number(values.one("port")) : undefined;
+    if (port !== undefined && !isPort(port)) {
+      throw usageError(`--port: expects a number from 1 to 65535, not "${values.one("port")}"`);
     }
     const { namespace, name } = readServiceName(values.one("to") ?? "");
     const files = values.has("file") ? (await readPolicyFiles(call)).objects : [];
@@ -73,9 +85,16 @@ export const command: Command = {
       (find(key)?.instances ?? []).flatMap((each) => each.registeredAs ?? []);
     const answer = judgeSupposed(
       [...inForce, ...files],
-      { from, service, method, target },
+      { from, service, method, target, port },
       registeredAs,
     );
+    const namesPorts = (object: PolicyObject) =>
+      object["kind"] === "AccessPolicy" &&
+      valueAt(object, "metadata.namespace") === namespace &&
+      ["allow", "deny"].some((list) => fieldsAt(object, `spec.${list}.*.ports`).length > 0);
+    if (port === undefined && !isActorCall && [...inForce, ...files].some(namesPorts)) {
+      warn(call, `rules in the namespace ${namespace} depend on the port; give it with --port`);
+    }
     const { isAdmitted, rule, dryRun } = answer;
     print(call, { from, to: service, ...answer }, () => {
       const verdict = isAdmitted ? "admitted" : "refused";

@@ -16,7 +16,7 @@ export const command: Command = {
   summary: "list the containers or pods whose calls this agent captures",
   details:
     "The calls of one that is `waiting` are held until its problem is solved. Those of one that has " +
-    "`failed` bypass the mesh.",
+    "`failed` bypass the mesh. One that is `excluded` has opted out, and is only guarded.",
   positionals: [],
   flags: [],
   examples: ["grapevine capture list", "grapevine capture list --json"],

@@ -15,7 +15,8 @@ import { formatTable } from "../text-table.ts";
 export const command: Command = {
   path: ["store", "messages"],
   summary: "list waiting messages and reminders",
-  details: "Oldest first. A message is parked after 30 failed tries; `store retry` runs it again.",
+  details:
+    "Oldest first. A message is parked after 30 failed tries, or 5 that ended its process; `store retry` runs it again.",
   positionals: [{ name: "TYPE[/KEY]", required: false }],
   flags: [
     STORE_FLAG,

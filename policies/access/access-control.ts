@@ -6,7 +6,7 @@ import type { PolicyDocument } from "../../core/policy.ts";
 import type { DataRules, Privacy } from "../../core/privacy.ts";
 import { shortCaller } from "../../core/trust/callers.ts";
 import type { ServiceKey } from "../../core/types.ts";
-import type { LocalPod } from "../network/contract.ts";
+import { type LocalPod, POD_SERVICE } from "../network/contract.ts";
 import { AccessTable } from "./access-table.ts";
 import type { AccessVerdict } from "./rule-set.ts";
 import { SeenCallers } from "./seen-callers.ts";
@@ -25,6 +25,7 @@ export interface AccessReport {
 }
 
 const PATH_CHARS_MAX = 200;
+const POD_SERVICE_SUFFIX = `/${POD_SERVICE}`;
 
 export class AccessControl implements InboundPolicy {
   readonly #report: ((report: AccessReport) => void) | undefined;
@@ -68,7 +69,8 @@ export class AccessControl implements InboundPolicy {
 
   check(request: InboundRequest): GrapevineError | undefined {
     const { service, addressed } = request;
-    const own = this.#table.find(service) && this.#checkAs(service, request);
+    const isJudged = this.#table.find(service) !== undefined && !this.#isAtPod(request);
+    const own = isJudged ? this.#checkAs(service, request) : undefined;
     const other = own === undefined ? this.#protectorOf(request) : undefined;
     if (other === undefined) return own;
     // The request was counted already if its caller has addressed that Service.
@@ -80,11 +82,18 @@ export class AccessControl implements InboundPolicy {
     return this.#refusalAs(this.#protectorOf(request) ?? request.service, request);
   }
 
+  /** A call to a pod's address is judged as one to the Services of that port, if it has any. */
+  #isAtPod(request: InboundRequest): boolean {
+    const isOfPods = request.arrived === undefined && request.service.endsWith(POD_SERVICE_SUFFIX);
+    return isOfPods && this.#shared.at(request).length > 0;
+  }
+
   /** Of several, one that admits the request: its caller could have called that Service instead. */
   #protectorOf(request: InboundRequest): ServiceKey | undefined {
     const others = this.#shared.at(request);
     if (others.length === 0 || request.arrived !== undefined) return undefined;
-    if (this.#table.find(request.service)?.enforced !== undefined) return undefined;
+    const isProtected = this.#table.find(request.service)?.enforced !== undefined;
+    if (isProtected && !this.#isAtPod(request)) return undefined;
     const selected = others.filter((each) => this.#table.find(each) !== undefined);
     const enforcing = selected.filter((each) => this.#table.find(each)?.enforced !== undefined);
     const admitting = enforcing.find((each) => this.#refusalAs(each, request) === undefined);
@@ -96,12 +105,13 @@ export class AccessControl implements InboundPolicy {
     const { enforced, trial } = this.#table.find(service) ?? {};
     const caller = shortCaller(id);
     const what = () => this.#describe(request);
+    const ports = () => this.#shared.portsOf(request);
     if (trial !== undefined) {
-      const verdict = trial.judge(caller, head);
+      const verdict = trial.judge(caller, head, ports);
       this.#report?.({ service, caller, what, verdict, isDryRun: true });
     }
     if (enforced !== undefined) {
-      const verdict = enforced.judge(caller, head);
+      const verdict = enforced.judge(caller, head, ports);
       this.#report?.({ service, caller, what, verdict, isDryRun: false });
       if (!verdict.isAdmitted) return denial(service, what(), caller);
     }
@@ -112,7 +122,8 @@ export class AccessControl implements InboundPolicy {
   #refusalAs(service: ServiceKey, request: InboundRequest): GrapevineError | undefined {
     const { caller: id, head } = request;
     const caller = shortCaller(id);
-    const verdict = this.#table.find(service)?.enforced?.judge(caller, head);
+    const ports = () => this.#shared.portsOf(request);
+    const verdict = this.#table.find(service)?.enforced?.judge(caller, head, ports);
     if (verdict === undefined || verdict.isAdmitted) return undefined;
     return denial(service, this.#describe(request), caller);
   }

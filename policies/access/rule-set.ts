@@ -5,7 +5,7 @@
  */
 import type { ArrivedHead } from "../../core/inbound/inbound-policy.ts";
 import { readingsOf } from "./path-readings.ts";
-import { type AccessRule, matchesCaller, matchesRequest } from "./rules.ts";
+import { type AccessPorts, type AccessRule, matchesCaller, matchesRequest } from "./rules.ts";
 
 export interface AccessVerdict {
   readonly isAdmitted: boolean;
@@ -17,6 +17,8 @@ export interface AccessVerdict {
 interface KnownCaller {
   /** `deny` rules first, then `allow` rules. */
   readonly rules: readonly AccessRule[];
+  /** Whether any of them looks into requests. */
+  readonly readsRequests: boolean;
   /** Set if the verdict does not depend on the request. */
   readonly verdict: AccessVerdict | undefined;
 }
@@ -24,6 +26,7 @@ interface KnownCaller {
 /** The maximum number of cached callers per service. */
 const CALLERS_MAX = 1_024;
 
+const NO_PATH = [""];
 const AMBIGUOUS: AccessVerdict = { isAdmitted: false, rule: "its path is ambiguous" };
 
 export class RuleSet {
@@ -32,7 +35,10 @@ export class RuleSet {
   readonly #callers = new Map<string, KnownCaller>();
   readonly #unmatched: AccessVerdict = { isAdmitted: false, rule: "no rule admits it" };
 
+  readonly #namesPorts: boolean;
+
   constructor(rules: readonly AccessRule[]) {
+    this.#namesPorts = rules.some(({ ports }) => ports !== undefined);
     this.#rules = [
       ...rules.filter(({ action }) => action === "deny"),
       ...rules.filter(({ action }) => action === "allow"),
@@ -43,13 +49,18 @@ export class RuleSet {
   }
 
   /** `caller`: "shop/orders" or "node:web-17". */
-  judge(caller: string, head: Pick<ArrivedHead, "kind" | "method" | "path">): AccessVerdict {
+  judge(
+    caller: string,
+    head: Pick<ArrivedHead, "kind" | "method" | "path">,
+    portsOf?: () => AccessPorts | undefined,
+  ): AccessVerdict {
     const known = this.#callers.get(caller) ?? this.#learn(caller);
     if (known.verdict !== undefined) return known.verdict;
     const { kind, method } = head;
+    const ports = this.#namesPorts ? portsOf?.() : undefined;
     let verdict = AMBIGUOUS;
-    for (const path of readingsOf(head.path)) {
-      const facts = { kind, method, path };
+    for (const path of known.readsRequests ? readingsOf(head.path) : NO_PATH) {
+      const facts = { kind, method, path, ports };
       const rule = known.rules.find((each) => matchesRequest(each, facts));
       verdict = this.#verdictOf(rule);
       if (!verdict.isAdmitted) return verdict;
@@ -61,8 +72,9 @@ export class RuleSet {
     const rules = this.#rules.filter((rule) => matchesCaller(rule, caller));
     const [first] = rules;
     const isPlain =
-      first === undefined || (first.methods === undefined && first.paths === undefined);
-    const known = { rules, verdict: isPlain ? this.#verdictOf(first) : undefined };
+      first === undefined || (first.methods ?? first.paths ?? first.ports) === undefined;
+    const readsRequests = rules.some(({ methods, paths }) => (methods ?? paths) !== undefined);
+    const known = { rules, readsRequests, verdict: isPlain ? this.#verdictOf(first) : undefined };
     if (this.#callers.size >= CALLERS_MAX) this.#callers.clear();
     this.#callers.set(caller, known);
     return known;

@@ -20,6 +20,13 @@ export interface AccessRule {
   readonly from: readonly string[] | undefined;
   readonly methods: readonly Condition[] | undefined;
   readonly paths: readonly Condition[] | undefined;
+  readonly ports: readonly number[] | undefined;
+}
+
+/** Where a call arrives. For an instance that is not a pod, both are the port of its service. */
+export interface AccessPorts {
+  readonly servicePort: number;
+  readonly podPort: number;
 }
 
 /** The properties of a request that rules can match, in addition to its caller. */
@@ -28,6 +35,8 @@ export interface AccessFacts {
   readonly method: string;
   /** One interpretation of the path. */
   readonly path: string;
+  /** Undefined for a call of an actor. */
+  readonly ports: AccessPorts | undefined;
 }
 
 /**
@@ -59,16 +68,20 @@ function readRules(
       from: undefined,
       methods: undefined,
       paths: undefined,
+      ports: undefined,
     };
     if (problems.length > 0) return action === "deny" ? [{ ...known, ...everything }] : [];
     const { from, methods, paths } = item as Partial<Record<string, readonly string[] | null>>;
+    const { ports } = item as { readonly ports?: readonly number[] | null };
     // An `allow` without conditions is what remains of a `from` whose entries were all removed.
-    const isBlank = [from, methods, paths].includes(null) || !(from ?? methods ?? paths);
+    const isBlank =
+      [from, methods, paths, ports].includes(null) || !(from ?? methods ?? paths ?? ports);
     if (action === "allow" && isBlank) return [];
     return [
       {
         ...known,
-        conditions: describeConditions({ from, methods, paths }),
+        conditions: describeConditions({ from, methods, paths, ports }),
+        ports: ports ?? undefined,
         from: from ?? undefined,
         methods: methods?.map(action === "deny" ? compileDeniedMethod : compileWildcard),
         paths:
@@ -80,7 +93,7 @@ function readRules(
   });
 }
 
-function describeConditions(lists: Record<string, readonly string[] | null | undefined>): string {
+function describeConditions(lists: Record<string, readonly unknown[] | null | undefined>): string {
   const given = Object.entries(lists).flatMap(([name, list]) =>
     list ? `${name} ${list.join(", ")}` : [],
   );
@@ -105,14 +118,19 @@ export function matchesCaller({ from }: Pick<AccessRule, "from">, caller: string
 }
 
 /**
- * The methods and paths inside a TCP connection are unknown, and actor calls have no path. A
+ * The methods and paths inside a TCP connection are unknown, and actor calls have no path or port. A
  * condition on them then always matches in a `deny`, and never in an `allow`.
  */
 export function matchesRequest(
-  { action, methods, paths }: AccessRule,
-  { kind, method, path }: AccessFacts,
+  { action, methods, paths, ports }: AccessRule,
+  { kind, method, path, ports: at }: AccessFacts,
 ): boolean {
   const isDeny = action === "deny";
+  if (ports !== undefined) {
+    // A `deny` that names the Service's port by mistake must not be without effect.
+    const isDenied = isDeny && (at === undefined || ports.includes(at.servicePort));
+    if (!isDenied && !ports.includes(at?.podPort ?? 0)) return false;
+  }
   if (methods !== undefined) {
     const isMet = kind === "tcp" ? isDeny : methods.some((fits) => fits(method));
     if (!isMet) return false;

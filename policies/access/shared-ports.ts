@@ -2,6 +2,7 @@
 import type { InboundRequest } from "../../core/inbound/inbound-policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { LocalPod } from "../network/contract.ts";
+import type { AccessPorts } from "./rules.ts";
 
 const NONE: readonly ServiceKey[] = [];
 
@@ -9,6 +10,7 @@ export class SharedPorts {
   /** By "NAMESPACE/SERVICE/INSTANCE PORT". */
   readonly #byPort = new Map<string, readonly ServiceKey[]>();
   readonly #byService = new Map<ServiceKey, readonly ServiceKey[]>();
+  readonly #podPorts = new Map<string, number>();
 
   constructor(pods: readonly LocalPod[]) {
     for (const { instances } of pods) {
@@ -16,6 +18,8 @@ export class SharedPorts {
         const service = instance.slice(0, instance.lastIndexOf("/")) as ServiceKey;
         return Object.entries(ports).map(([port, target]) => ({ instance, service, port, target }));
       });
+      for (const { instance, port, target } of ways)
+        this.#podPorts.set(`${instance} ${port}`, target);
       for (const sharing of Map.groupBy(ways, ({ target }) => target).values()) {
         const services = [...new Set(sharing.map(({ service }) => service))].sort();
         for (const { instance, service, port } of services.length > 1 ? sharing : []) {
@@ -30,6 +34,15 @@ export class SharedPorts {
   /** The other Services that lead to any port of this one's pods. */
   besides(service: ServiceKey): readonly ServiceKey[] {
     return this.#byService.size === 0 ? NONE : (this.#byService.get(service) ?? NONE);
+  }
+
+  portsOf(request: InboundRequest): AccessPorts | undefined {
+    const { service, instance, port, head } = request.arrived ?? request;
+    if (head.kind === "actor") return undefined;
+    return {
+      servicePort: port,
+      podPort: this.#podPorts.get(`${service}/${instance} ${port}`) ?? port,
+    };
   }
 
   /** The other Services that lead to where the request goes. */

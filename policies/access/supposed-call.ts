@@ -18,6 +18,8 @@ export interface SupposedCall {
   readonly method: string;
   /** "" for anything but HTTP. */
   readonly target: string;
+  /** Without it, a `deny` with ports matches, and an `allow` with ports does not. */
+  readonly port?: number | undefined;
 }
 
 export interface SupposedVerdict extends AccessVerdict {
@@ -47,13 +49,16 @@ export function judgeSupposed(
     const document = { ...key, generation: 1, createdAt: at, acceptedAt: at, object };
     documents.set(`${key.group} ${key.kind} ${key.namespace}/${key.name}`, document);
   }
-  const { from, method, target } = call;
+  const { from, method, target, port } = call;
+  const ports = port === undefined ? undefined : { servicePort: port, podPort: port };
   const table = new AccessTable(documents.values());
   const kind = method === "" ? "tcp" : target === "" ? "actor" : "http";
   const stops = stopsOf([...documents.values()], call, registeredAs);
   const judge = (which: "enforced" | "trial") => {
     const verdicts = stops.flatMap(({ service, path }) => {
-      const verdict = table.find(service)?.[which]?.judge(from, { kind, method, path });
+      const verdict = table
+        .find(service)
+        ?.[which]?.judge(from, { kind, method, path }, () => ports);
       if (verdict === undefined || service === call.service) return verdict ?? [];
       return { ...verdict, rule: `${verdict.rule} (at ${service})` };
     });

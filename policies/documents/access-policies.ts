@@ -1,9 +1,9 @@
 /** AccessPolicy: who may call the services of a namespace, and what. */
-import { boolean, isAbsent, list, object, type Rule, text } from "./schema.ts";
+import { boolean, integer, isAbsent, list, object, type Rule, text } from "./schema.ts";
 import { TARGET_REFS_WITH_ACTORS } from "./targets.ts";
 
 const RULES_MAX = 64;
-/** Callers, methods or paths in one rule. */
+/** Callers, methods, paths or ports in one rule. */
 export const ACCESS_ITEMS_MAX = 64;
 
 const CALLERS = text(
@@ -17,6 +17,8 @@ const PATH = text(
   /^(?:\/|\*)[^?#\s\\]*$/,
   1_024,
 );
+
+const PORTS = list(integer(1, 65_535), { max: ACCESS_ITEMS_MAX });
 
 /** Rejects conditions that can never match, because they must be mistakes. */
 const isNotEmpty: Rule = (rule, blame) => {
@@ -32,6 +34,7 @@ export const ACCESS_RULE = object(
     from: list(CALLERS, { max: ACCESS_ITEMS_MAX }),
     methods: list(METHOD, { max: ACCESS_ITEMS_MAX }),
     paths: list(PATH, { max: ACCESS_ITEMS_MAX }),
+    ports: PORTS,
   },
   [],
   isNotEmpty,
@@ -42,6 +45,7 @@ const FIELDS = {
   dryRun: boolean,
   deny: list(ACCESS_RULE, { max: RULES_MAX }),
   allow: list(ACCESS_RULE, { max: RULES_MAX }),
+  plaintextPorts: PORTS,
 };
 
 export const ACCESS_POLICY = object(FIELDS);

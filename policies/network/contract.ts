@@ -4,6 +4,9 @@ import type { LabelSelector, Labels } from "../documents/label-selector.ts";
 /** The tag by which an instance says that it is a pod of this cluster. */
 export const CLUSTER_TAG = "grapevine.dev/cluster";
 
+/** In each namespace, the service whose instances are the pods with guarded ports, for calls to their addresses. */
+export const POD_SERVICE = "grapevine-pods";
+
 export interface NetworkPolicy {
   readonly metadata: { readonly namespace: string; readonly name: string };
   readonly spec?: {

@@ -28,10 +28,15 @@ export function reviewAccess(policy: Field): readonly Finding[] {
 /** A call is judged by the actor's method alone, also if it has arrived over HTTP. */
 function reviewForActors(policy: Field): readonly Finding[] {
   return ["allow", "deny"].flatMap((list) => [
-    ...below(policy, `spec.${list}.*.paths`).map(({ path }) => {
-      const effect = list === "deny" ? "denies all of them" : "admits none of them";
-      return warning(path, `calls to actors have no path, so this rule ${effect}; use methods`);
-    }),
+    ...["path", "port"].flatMap((what) =>
+      below(policy, `spec.${list}.*.${what}s`).map(({ path }) => {
+        const effect = list === "deny" ? "denies all of them" : "admits none of them";
+        return warning(
+          path,
+          `calls to actors have no ${what}, so this rule ${effect}; use methods`,
+        );
+      }),
+    ),
     ...below(policy, `spec.${list}.*.methods.*`)
       .filter(({ value }) => METHODS.includes(String(value)))
       .map(({ path }) => warning(path, "is an HTTP method; name the methods of the actor instead")),

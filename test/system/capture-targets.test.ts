@@ -95,6 +95,8 @@ describe.skipIf(lacksContainers())("capturing targets", () => {
 
   it("lists namespaces with their addresses and processes", async () => {
     await host.run("touch /run/netns/unmounted");
+    // As CRI-O does for each pod in the node's network.
+    await host.run("touch /run/netns/node && mount --bind /proc/self/ns/net /run/netns/node");
     await expect
       .poll(() => ask("first", "survey", "/run/netns"), { timeout: 60_000 })
       .toEqual(

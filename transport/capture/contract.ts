@@ -23,9 +23,17 @@ export interface NamespaceRules {
   /** False: connections that were captured continue, but no new ones are. */
   readonly isCapturing: boolean;
   readonly guardedPorts: readonly number[];
+  /** If set, all ports but these are guarded. */
+  readonly openPorts?: readonly number[] | undefined;
   /** Those that may dial guarded ports. */
   readonly hostAddresses: readonly string[];
   readonly resolvers: readonly string[];
+}
+
+/** The address of a pod all of whose ports are guarded, except these. */
+export interface ClosedAddress {
+  readonly host: string;
+  readonly openPorts: readonly number[];
 }
 
 export interface NetworkNamespace {
@@ -71,7 +79,11 @@ export type ParentRequest =
       readonly verify: boolean;
     }
   | { readonly kind: "unload"; readonly path: string }
-  | { readonly kind: "guard"; readonly addresses: readonly HostPort[] }
+  | {
+      readonly kind: "guard";
+      readonly addresses: readonly HostPort[];
+      readonly closed?: readonly ClosedAddress[] | undefined;
+    }
   /** Yields a listening socket for IPv4, and one for IPv6 if the system has it. */
   | { readonly kind: "listen"; readonly path: string }
   /** Yields a TCP and a UDP socket that stand in for the resolver at this index. */

@@ -2,7 +2,7 @@
 import { closeSync, openSync, readdirSync, readFileSync, statfsSync, statSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
-import type { NetworkNamespace } from "./contract.ts";
+import { HOST_NAMESPACE, type NetworkNamespace } from "./contract.ts";
 import { systemCall } from "./libc.ts";
 
 const CLONE_NEWNET = 0x4000_0000;
@@ -67,13 +67,17 @@ export function processesByNamespace(): Map<number, string[]> {
   return found;
 }
 
-/** The namespaces that are mounted in a folder such as /run/netns. Those at `known` paths are not entered. */
+/**
+ * The namespaces that are mounted in a folder such as /run/netns, except this process's own, which CRI-O
+ * mounts there for pods in the node's network. Those at `known` paths are not entered.
+ */
 export function surveyNamespaces(folder: string, known: ReadonlySet<string>): NetworkNamespace[] {
   let processes: Map<number, string[]> | undefined;
+  const own = statSync(HOST_NAMESPACE).ino;
   return (unlessGone(() => readdirSync(folder)) ?? []).flatMap((name) => {
     const path = join(folder, name);
     // The file appears before the namespace is mounted on it.
-    if (!isNamespace(path)) return [];
+    if (!isNamespace(path) || unlessGone(() => statSync(path).ino) === own) return [];
     if (known.has(path)) return { path, addresses: [], cgroups: [] };
     const described = unlessGone(() => {
       processes ??= processesByNamespace();

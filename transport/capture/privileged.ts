@@ -82,8 +82,8 @@ export class Privileged {
       case "guard":
         this.#permit(this.#scope === "node", "guarding addresses");
         this.#guard ??= new LoadedTable(openNamespace(HOST_NAMESPACE), TABLES.guard);
-        if (request.addresses.length === 0) this.#guard.remove();
-        else this.#guard.load(guardTable(request.addresses), true);
+        if (request.addresses.length === 0 && !request.closed?.length) this.#guard.remove();
+        else this.#guard.load(guardTable(request.addresses, request.closed), true);
         return {};
       case "survey":
         this.#permit(this.#scope === "node", "listing namespaces");
@@ -95,7 +95,8 @@ export class Privileged {
 
   #load(path: string, rules: NamespaceRules, verify: boolean): void {
     const isHost = this.#scope === "host";
-    this.#permit(!isHost || rules.guardedPorts.length === 0, "guarding the host's ports");
+    const isGuarding = rules.guardedPorts.length > 0 || rules.openPorts !== undefined;
+    this.#permit(!isHost || !isGuarding, "guarding the host's ports");
     this.#enter(path).table.load(captureTable(rules, this.#targets, !isHost), verify);
     if (isHost) this.#redirectHostDns(rules.isCapturing ? rules.resolvers : []);
   }

@@ -3,6 +3,7 @@ import { isIP, isIPv6 } from "node:net";
 import type { HostPort } from "../addresses.ts";
 import {
   CAPTURE_PORT,
+  type ClosedAddress,
   FIRST_DNS_PORT,
   FORWARDING_MARK,
   NAMES_BLOCK,
@@ -28,15 +29,25 @@ const SET_TYPES: Readonly<Record<string, string>> = {
   host4: "ipv4_addr",
   host6: "ipv6_addr",
   guarded: "inet_service",
+  open: "inet_service",
+  open4: "ipv4_addr . inet_service",
+  open6: "ipv6_addr . inet_service",
+  closed4: "ipv4_addr",
+  closed6: "ipv6_addr",
 };
 /** Otherwise, connection tracking may redirect a connection that was open before the rules. */
 const SYN = "tcp flags & (syn | ack) == syn";
+/**
+ * The packets that are refused where all ports are guarded. Tracking may take an old connection of the pod
+ * itself for an incoming one, so open connections are ended only below the ports that clients draw.
+ */
+const INCOMING = [SYN, "ct direction original tcp dport < 32768"];
 const DNS_PORTS = `${FIRST_DNS_PORT}-${FIRST_DNS_PORT + RESOLVERS_MAX - 1}`;
 /** Before the translations of container engines, such as the one for Docker's DNS server. */
 const REDIRECTING = "type nat hook output priority -110";
 const FORWARDING_ZONE = 937;
 
-export function endSets(ends: readonly HostPort[]): Sets {
+export function endSets(ends: readonly HostPort[]): Record<"ends4" | "ends6", ReadonlySet<string>> {
   const of = (wantsIPv6: boolean) =>
     ends
       .filter(({ host }) => isIPv6(host) === wantsIPv6)
@@ -46,13 +57,14 @@ export function endSets(ends: readonly HostPort[]): Sets {
 
 /** `holdsQueries`: DNS is redirected by this table, so it waits, too, while the agent is away. */
 export function captureTable(rules: NamespaceRules, targets: Sets, holdsQueries: boolean): Table {
-  const { isCapturing, guardedPorts, hostAddresses, resolvers } = rules;
+  const { isCapturing, guardedPorts, openPorts, hostAddresses, resolvers } = rules;
   const hasNames = isCapturing && resolvers.length > 0;
   const redirect = (match: string) => `${SYN} ${match} redirect to :${CAPTURE_PORT}`;
   const chains = [
     chain("output", REDIRECTING, [
-      redirect("ip daddr . tcp dport @ends4"),
-      redirect("ip6 daddr . tcp dport @ends6"),
+      // A pod that dials its own address has never left itself.
+      redirect("oif != lo ip daddr . tcp dport @ends4"),
+      redirect("oif != lo ip6 daddr . tcp dport @ends6"),
       hasNames ? redirect(`ip daddr ${NAMES_BLOCK}`) : "",
       hasNames ? redirect(`ip6 daddr ${NAMES_PREFIX_IPV6}/96`) : "",
     ]),
@@ -60,8 +72,10 @@ export function captureTable(rules: NamespaceRules, targets: Sets, holdsQueries:
       ...waitForSocket(`tcp dport ${CAPTURE_PORT} ${SYN}`),
       ...(hasNames && holdsQueries ? waitForSocket(`tcp dport ${DNS_PORTS} ${SYN}`) : []),
       ...(hasNames && holdsQueries ? waitForSocket(`udp dport ${DNS_PORTS}`) : []),
-      "iif != lo tcp dport @guarded ip saddr != @host4 reject with tcp reset",
-      "iif != lo tcp dport @guarded ip6 saddr != @host6 reject with tcp reset",
+      ...refuseOthers("tcp dport @guarded"),
+      ...(openPorts
+        ? INCOMING.flatMap((match) => refuseOthers(`${match} tcp dport != @open`))
+        : []),
     ]),
     hasNames && holdsQueries ? dnsChains(resolvers) : "",
   ];
@@ -71,6 +85,7 @@ export function captureTable(rules: NamespaceRules, targets: Sets, holdsQueries:
     host4: new Set(hosts.filter((each) => !isIPv6(each))),
     host6: new Set(hosts.filter((each) => isIPv6(each))),
     guarded: new Set(guardedPorts.map(portText)),
+    open: new Set(openPorts?.map(portText)),
   };
   return { name: TABLES.capture, chains: chains.join(""), sets };
 }
@@ -81,12 +96,29 @@ export function ownedDnsTable(resolvers: readonly string[]): string {
 }
 
 /** kube-proxy gives callers of a NodePort the node's address, so they are stopped before that. */
-export function guardTable(ends: readonly HostPort[]): Table {
+export function guardTable(
+  ends: readonly HostPort[],
+  closed: readonly ClosedAddress[] = [],
+): Table {
+  const isForeign = "fib saddr type != local";
   const chains = chain("postrouting", "type filter hook postrouting priority 90", [
-    "ip daddr . tcp dport @ends4 fib saddr type != local drop",
-    "ip6 daddr . tcp dport @ends6 fib saddr type != local drop",
+    `ip daddr . tcp dport @ends4 ${isForeign} drop`,
+    `ip6 daddr . tcp dport @ends6 ${isForeign} drop`,
+    `${SYN} ip daddr @closed4 ip daddr . tcp dport != @open4 ${isForeign} drop`,
+    `${SYN} ip6 daddr @closed6 ip6 daddr . tcp dport != @open6 ${isForeign} drop`,
   ]);
-  return { name: TABLES.guard, chains, sets: endSets(ends) };
+  const hosts = closed.map(({ host }) => addressText(host));
+  const open = endSets(
+    closed.flatMap(({ host, openPorts }) => openPorts.map((port) => ({ host, port }))),
+  );
+  const sets = {
+    ...endSets(ends),
+    open4: open.ends4,
+    open6: open.ends6,
+    closed4: new Set(hosts.filter((each) => !isIPv6(each))),
+    closed6: new Set(hosts.filter((each) => isIPv6(each))),
+  };
+  return { name: TABLES.guard, chains, sets };
 }
 
 /** Succeeds whether or not the table exists. */
@@ -137,6 +169,13 @@ function difference(from: ReadonlySet<string>, to: ReadonlySet<string>): Differe
   const found = { to, removed, added: [...to].filter((each) => !from.has(each)) };
   differences.set(from, found);
   return found;
+}
+
+/** Refuses all but the namespace itself and its host. */
+function refuseOthers(match: string): string[] {
+  return ["ip saddr != @host4", "ip6 saddr != @host6"].map(
+    (isOther) => `iif != lo ${match} ${isOther} reject with tcp reset`,
+  );
 }
 
 /** While nobody listens, the packet is dropped instead of refused, and the caller sends it again. */

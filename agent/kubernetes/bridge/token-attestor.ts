@@ -84,7 +84,8 @@ async function attest(
   const [known, limits] = [options.known(), options.limits()];
   if (typeof limits === "string") return { code: "busy", reason: limits };
   if (known === undefined) return { code: "busy", reason: "it is starting" };
-  const wanted = rightsOf(inNamespaces(items.filter(hasNetwork), known.namespaces), known.services);
+  const pods = inNamespaces(items.filter(hasNetwork), known.namespaces);
+  const wanted = rightsOf(pods, known.services, pods);
   const zone = node.metadata.labels?.[ZONE_LABEL];
   return {
     grant: {

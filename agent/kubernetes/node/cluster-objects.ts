@@ -4,7 +4,15 @@ import type { KubernetesApi } from "../../../transport/kubernetes/api.ts";
 import { follow, type Watched } from "../../../transport/kubernetes/follow.ts";
 import { configMapsIn, isAdmitted, ONLY_ADMISSIONS, readAdmissions } from "../admission.ts";
 import type { DataObject } from "../installation.ts";
-import { ENROLLED, type Metadata, type Namespace, type Pod, type Service } from "../objects.ts";
+import {
+  ENROLLED,
+  type Metadata,
+  type Namespace,
+  type Pod,
+  type Service,
+  servingContainersOf,
+} from "../objects.ts";
+import { PLAINTEXT_ANNOTATION } from "./guards.ts";
 import type { NodeFiles } from "./node-files.ts";
 import { EXPECTED_ANNOTATION } from "./troubles.ts";
 
@@ -79,12 +87,7 @@ export class ClusterObjects {
     watch<DataObject>("configmaps", configMapsIn(system), (map) => map, ONLY_ADMISSIONS);
     watch("pods", "/api/v1/pods", trimPod, { fieldSelector: `spec.nodeName=${node}` });
     watch("services", "/api/v1/services", trimService);
-    watch<Namespace>(
-      "namespaces",
-      "/api/v1/namespaces",
-      (each) => ({ metadata: trimmed(each) }),
-      ENROLLED,
-    );
+    watch("namespaces", "/api/v1/namespaces", trimNamespace, ENROLLED);
     watch<NetworkPolicy>(
       "networkpolicies",
       "/apis/networking.k8s.io/v1/networkpolicies",
@@ -123,12 +126,16 @@ function trimmed({ metadata }: { readonly metadata: Metadata }): Metadata {
   return pick(metadata, "name", "namespace", "uid", "resourceVersion", "labels", ...times);
 }
 
+function trimNamespace(namespace: Namespace): Namespace {
+  const annotations = pick(namespace.metadata.annotations ?? {}, PLAINTEXT_ANNOTATION);
+  return { metadata: { ...trimmed(namespace), annotations } };
+}
+
 /** Variables and arguments may hold secrets, and must not reach the disk. */
 function trimPod(pod: Pod): Pod {
   const { metadata, spec, status = {} } = pod;
-  const expected = metadata.annotations?.[EXPECTED_ANNOTATION];
-  const annotations = expected === undefined ? {} : { [EXPECTED_ANNOTATION]: expected };
-  const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? [])];
+  const annotations = pick(metadata.annotations ?? {}, EXPECTED_ANNOTATION);
+  const containers = servingContainersOf(pod);
   return {
     metadata: { ...trimmed(pod), annotations },
     spec: {

@@ -1,8 +1,16 @@
 /** The pods of a node as instances of Services. Pure. */
 import type { ServiceProtocol } from "../../../core/types.ts";
+import { LAST_RESORT_TAG } from "../../../core/view.ts";
 import { CLUSTER_TAG, type LocalPod } from "../../../policies/network/contract.ts";
 import type { Registration } from "../../registrations/registration.ts";
-import { type Pod, type Service, type ServicePort, servicesOf } from "../objects.ts";
+import {
+  type ContainerPort,
+  type Pod,
+  type Service,
+  type ServicePort,
+  servicesOf,
+  servingContainersOf,
+} from "../objects.ts";
 
 /** Of a headless Service's instance: the pod's addresses, and "POD-PORT:SERVICE-PORT" for each port. */
 export const ADDRESSES_TAG = "grapevine.dev/addresses";
@@ -73,15 +81,17 @@ export function addressesOf({ status }: Pod): string[] {
   return status?.podIPs?.map(({ ip }) => ip) ?? (status?.podIP ? [status.podIP] : []);
 }
 
-function namedPortsOf({ spec }: Pod): Record<string, number> {
-  const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? [])];
-  return Object.fromEntries(
-    containers
-      .flatMap(({ ports = [] }) => ports)
-      .flatMap(({ name, containerPort, protocol = "TCP" }) =>
-        name === undefined || protocol !== "TCP" ? [] : [[name, containerPort]],
-      ),
+export function declaredPortsOf(pod: Pod): ContainerPort[] {
+  const all = servingContainersOf(pod).flatMap(({ ports = [] }) => ports);
+  return all.filter(({ protocol = "TCP" }) => protocol === "TCP");
+}
+
+/** If containers share a name, Kubernetes takes the first. */
+function namedPortsOf(pod: Pod): Record<string, number> {
+  const named = declaredPortsOf(pod).flatMap(({ name, containerPort }) =>
+    name === undefined ? [] : [[name, containerPort]],
   );
+  return Object.fromEntries(named.reverse());
 }
 
 /** A pod does not serve a port whose target is a name that it lacks. */
@@ -100,7 +110,9 @@ export function isServing({ metadata, spec, status }: Pod, service: Service): bo
   const gates = (spec.readinessGates ?? []).map(({ conditionType }) => conditionType);
   const holds = (type: string) =>
     status?.conditions?.some((each) => each.type === type && each.status === "True") === true;
-  return metadata.deletionTimestamp === undefined && ["ContainersReady", ...gates].every(holds);
+  // The names of a headless Service never lead to a pod that is terminating.
+  const isOver = metadata.deletionTimestamp !== undefined && isHeadless(service);
+  return !isOver && ["ContainersReady", ...gates].every(holds);
 }
 
 /** One for each protocol of the Service, whether or not the pod is ready. */
@@ -113,12 +125,15 @@ export function instancesOf(pod: Pod, service: Service, place: Place): Registrat
   const { name, labels = {} } = pod.metadata;
   const version = labels["app.kubernetes.io/version"] ?? labels["version"] ?? "";
   const byProtocol = Map.groupBy(portsOf(pod, service), ({ protocol }) => protocol);
+  const isLastResort =
+    pod.metadata.deletionTimestamp !== undefined && service.spec.publishNotReadyAddresses !== true;
   return [...byProtocol].map(([protocol, ports]) => {
     const tags: Record<string, string> = {
       [CLUSTER_TAG]: place.cluster,
       pod: name,
       node: place.node,
     };
+    if (isLastResort) tags[LAST_RESORT_TAG] = "terminating";
     if (isHeadless(service)) {
       tags[ADDRESSES_TAG] = addresses.join();
       tags[PORTS_TAG] = ports.map(({ port, servicePort }) => `${port}:${servicePort}`).join();
@@ -130,7 +145,7 @@ export function instancesOf(pod: Pod, service: Service, place: Place): Registrat
       protocol,
       ports: ports.map(({ servicePort, port }) => ({ servicePort, target: { host, port } })),
       version: version.slice(0, VERSION_CHARS_MAX),
-      weight: 1,
+      weight: isLastResort ? 0 : 1,
       tags,
       check: undefined,
       leaseMs: undefined,

@@ -3,12 +3,30 @@
 import { haveSameItems, reusing } from "../../../core/collections/reuse.ts";
 import type { MeshView } from "../../../core/view.ts";
 import type { NetworkState } from "../../../policies/network/contract.ts";
-import type { WantedCapture, WantedNamespace } from "../../capture/wanted.ts";
+import { isGuarding, type WantedCapture, type WantedNamespace } from "../../capture/wanted.ts";
 import { type CaptureTarget, isSameTarget } from "../../listeners/captured-targets.ts";
 import type { Registration } from "../../registrations/registration.ts";
-import { hasNetwork, inNamespaces, keyOf, type Pod, type Service, workloadOf } from "../objects.ts";
+import {
+  hasNetwork,
+  inNamespaces,
+  isOptedOut,
+  keyOf,
+  type Namespace,
+  type Pod,
+  type Service,
+  workloadOf,
+} from "../objects.ts";
 import { type PodRights, rightsOf } from "../rights.ts";
 import type { Objects } from "./cluster-objects.ts";
+import {
+  annotatedPortsOf,
+  distinct,
+  type Guard,
+  guardOf,
+  PLAINTEXT_ANNOTATION,
+  type Protection,
+  podServiceOf,
+} from "./guards.ts";
 import {
   addressesOf,
   instancesOf,
@@ -21,9 +39,9 @@ import {
 import { mayBeOfPod, type Placement, place, type SurveyedNamespace } from "./placement.ts";
 import type { RouteProtocols } from "./route-protocols.ts";
 import { type Adopted, ClusterTargets, headlessTargets, whyLeftAlone } from "./targets.ts";
-import { shutOut, type Trouble, uncaptured, unoffered } from "./troubles.ts";
+import { misannotated, shutOut, type Trouble, uncaptured, unoffered } from "./troubles.ts";
 
-export interface Inputs {
+export interface Inputs extends Protection {
   readonly objects: Objects;
   /** The API server does not answer, so pods among the objects may be gone. */
   readonly isStale: boolean;
@@ -31,7 +49,6 @@ export interface Inputs {
   readonly view: Pick<MeshView, "services" | "leavers">;
   readonly routed: ReadonlySet<string>;
   readonly protocols?: RouteProtocols;
-  readonly isGuarded: (service: string) => boolean;
   readonly mayOffer: (service: string) => boolean;
 }
 
@@ -46,10 +63,10 @@ export interface Plan {
 }
 
 /** A pod of an enrolled namespace that has a network of its own. */
-interface Member {
+interface Member extends Guard {
   readonly pod: Pod;
+  /** Those that select it, and that of its address if it has guarded ports. */
   readonly services: readonly Service[];
-  readonly guardedPorts: readonly number[];
   readonly isFound: boolean;
 }
 
@@ -68,34 +85,47 @@ export class NodeModel {
   }
 
   plan(inputs: Inputs): Plan {
-    const { objects, namespaces, isGuarded, protocols, view, routed } = inputs;
+    const { objects, namespaces, protocols, view, routed } = inputs;
     const services = this.#enrolled(objects.services, objects.namespaces);
     const enrolled = inNamespaces(objects.pods, objects.namespaces);
     this.#placement = place(namespaces, objects.pods, this.#placement);
     const found = new Set(this.#placement.values());
     const index = this.#index(services);
+    const byName = new Map(objects.namespaces.map((each) => [each.metadata.name, each]));
     const members = enrolled.filter(hasNetwork).map((pod): Member => {
       const own = index.of(pod).map((service) => protocols?.asOffered(service) ?? service);
-      const guarded = own.filter((service) => isGuarded(keyOf(service)));
-      const ports = guarded.flatMap((service) => portsOf(pod, service).map(({ port }) => port));
+      const guard = guardOf(pod, own, byName.get(pod.metadata.namespace ?? ""), inputs);
       const isFound = found.has(pod.metadata.uid ?? "");
-      return { pod, services: own, guardedPorts: distinct(ports), isFound };
+      return { pod, services: own.concat(podServiceOf(pod, own, guard) ?? []), isFound, ...guard };
     });
     const all = members.flatMap((member) => member.services);
     const selecting = [...new Map(all.map((service) => [keyOf(service), service])).values()];
     const { instances, network } = this.#offer(members, inputs);
-    this.#updateTargets(services, objects.services, view.services, view.leavers, routed, protocols);
+    this.#updateTargets(
+      services,
+      objects.services,
+      objects.namespaces,
+      view.services,
+      view.leavers,
+      routed,
+      protocols,
+    );
     return {
       rights: rightsOf(
         members.map(({ pod }) => pod),
         selecting,
+        members.filter(({ guardedPorts }) => guardedPorts.length > 0).map(({ pod }) => pod),
       ),
       network,
       instances,
       capture: this.#capture(members, inputs),
       adopted: this.#clusterTargets.adopted,
       placement: this.#placement,
-      troubles: [...podTroubles(enrolled, members), ...this.#serviceTroubles(selecting, inputs)],
+      troubles: [
+        ...podTroubles(enrolled, members),
+        ...this.#serviceTroubles(selecting, inputs),
+        ...namespaceTroubles(objects.namespaces),
+      ],
     };
   }
 
@@ -126,6 +156,7 @@ export class NodeModel {
     (
       services: readonly Service[],
       all: readonly Service[],
+      namespaces: readonly Namespace[],
       offered: MeshView["services"],
       leavers: MeshView["leavers"],
       routed: ReadonlySet<string>,
@@ -134,7 +165,7 @@ export class NodeModel {
       const view = { services: offered, leavers };
       const targets = this.#clusterTargets
         .update(services, view, { routed, protocols })
-        .concat(headlessTargets(services, all, view, this.#place.cluster));
+        .concat(headlessTargets(services, all, view, this.#place.cluster, namespaces));
       if (!haveSameItems(targets, this.#targets, isSameTarget)) this.#targets = targets;
     },
   );
@@ -145,28 +176,27 @@ export class NodeModel {
     const starting = members.filter(
       ({ pod, isFound }) => !isFound && pod.metadata.deletionTimestamp === undefined,
     );
-    const startingPorts = distinct(starting.flatMap(({ guardedPorts }) => guardedPorts));
     const namespaces: WantedNamespace[] = [];
     const released: string[] = [];
     for (const { path } of inputs.namespaces) {
       const uid = this.#placement.get(path);
       const member = uid === undefined ? undefined : byUid.get(uid);
-      const workload = member && workloadOf(member.pod);
-      if (member !== undefined && workload !== undefined) {
-        const { pod, guardedPorts } = member;
-        namespaces.push({ path, name: keyOf(pod), caller: { workload, pod: uid }, guardedPorts });
-      } else if (!known.has(uid) && starting.length > 0 && mayBeOfPod(path)) {
+      const wanted = member && wantedOf(path, member);
+      if (wanted !== undefined) namespaces.push(wanted);
+      else if (!known.has(uid) && starting.length > 0 && mayBeOfPod(path)) {
         // Containers run before their pod's status has an address. Until it is known whose they are, calls wait.
         const name = `a new pod on ${this.#place.node}`;
-        namespaces.push({ path, name, caller: undefined, guardedPorts: startingPorts });
+        namespaces.push({ path, name, caller: undefined, ...strictest(starting) });
       } else released.push(path);
     }
-    const guardedAddresses = members
-      .filter(({ isFound }) => isFound || !inputs.isStale)
-      .flatMap(({ pod, guardedPorts }) =>
-        addressesOf(pod).flatMap((host) => guardedPorts.map((port) => ({ host, port }))),
-      );
-    return { namespaces, released, targets: this.#targets, guardedAddresses };
+    const present = members.filter(({ isFound }) => isFound || !inputs.isStale);
+    const guardedAddresses = present.flatMap(({ pod, guardedPorts }) =>
+      addressesOf(pod).flatMap((host) => guardedPorts.map((port) => ({ host, port }))),
+    );
+    const closedAddresses = present.flatMap(({ pod, openPorts }) =>
+      openPorts === undefined ? [] : addressesOf(pod).map((host) => ({ host, openPorts })),
+    );
+    return { namespaces, released, targets: this.#targets, guardedAddresses, closedAddresses };
   }
 
   #serviceTroubles(services: readonly Service[], { mayOffer }: Inputs): Trouble[] {
@@ -176,6 +206,28 @@ export class NodeModel {
       return mayOffer(key) ? [] : [unoffered(key, this.#place.node, reason)];
     });
   }
+}
+
+/** A pod whose calls are not captured is guarded all the same, or it could leave its policies. */
+function wantedOf(path: string, member: Member): WantedNamespace | undefined {
+  const { pod, guardedPorts, openPorts } = member;
+  const guarded = { path, name: keyOf(pod), guardedPorts, openPorts };
+  const workload = isOptedOut(pod) ? undefined : workloadOf(pod);
+  if (workload !== undefined) return { ...guarded, caller: { workload, pod: pod.metadata.uid } };
+  return isGuarding(member) ? { ...guarded, caller: undefined, isExcluded: true } : undefined;
+}
+
+function strictest(guards: readonly Guard[]): Guard {
+  const [first, ...others] = guards.flatMap(({ openPorts }) => (openPorts ? [openPorts] : []));
+  return {
+    guardedPorts: distinct(guards.flatMap(({ guardedPorts }) => guardedPorts)),
+    openPorts: first?.filter((port) => others.every((open) => open.includes(port))),
+  };
+}
+
+function namespaceTroubles(namespaces: readonly Namespace[]): Trouble[] {
+  const wrong = namespaces.filter((each) => annotatedPortsOf(each) === undefined);
+  return wrong.map((each) => misannotated(each, PLAINTEXT_ANNOTATION));
 }
 
 function podTroubles(enrolled: readonly Pod[], members: readonly Member[]): Trouble[] {
@@ -210,8 +262,4 @@ function shutOutServices({ pod, services, guardedPorts }: Member): Trouble[] {
     const isShut = portsOf(pod, service).some(({ port }) => guardedPorts.includes(port));
     return isShut ? shutOut(service, setting) : [];
   });
-}
-
-function distinct(ports: readonly number[]): number[] {
-  return [...new Set(ports)].sort((one, other) => one - other);
 }

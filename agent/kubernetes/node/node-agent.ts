@@ -4,14 +4,14 @@ import { haveSameItems, reusing } from "../../../core/collections/reuse.ts";
 import type { PolicyDocument } from "../../../core/policy.ts";
 import type { MeshView } from "../../../core/view.ts";
 import type { Concern } from "../../../observe/report.ts";
-import type { NetworkState } from "../../../policies/network/contract.ts";
+import { type NetworkState, POD_SERVICE } from "../../../policies/network/contract.ts";
 import { isService } from "../../../policies/services/declarations.ts";
 import type { Capture } from "../../capture/capture.ts";
-import { isGuarded } from "../../capture/guarded.ts";
 import type { Registration } from "../../registrations/registration.ts";
 import { Reconciler } from "../reconciler.ts";
 import type { PodRights } from "../rights.ts";
 import type { ClusterObjects, Objects } from "./cluster-objects.ts";
+import { protectionOf } from "./guards.ts";
 import type { Place } from "./instances.ts";
 import { NodeModel, type Plan } from "./model.ts";
 import type { NodeFiles } from "./node-files.ts";
@@ -192,7 +192,7 @@ export class NodeAgent {
       namespaces: this.#namespaces,
       view: view(),
       ...this.#routes(policies),
-      isGuarded: (service) => isGuarded(access, service),
+      ...protectionOf(access),
       mayOffer: (service) => rights.mayOffer(service),
     });
   }
@@ -228,9 +228,11 @@ export class NodeAgent {
 
   #whyUnready({ rights: { workloads, services } }: Plan): string {
     const { rights, capture } = this.#options;
+    // A bridge of an earlier release never grants the service of the pods' addresses.
+    const needed = services.filter((each) => !each.endsWith(`/${POD_SERVICE}`));
     const lacking =
       workloads.find((each) => !rights.mayCall(each)) ??
-      services.find((each) => !rights.mayOffer(each));
+      needed.find((each) => !rights.mayOffer(each));
     if (lacking !== undefined) return `the certificate does not cover ${lacking} yet`;
     const failed = capture.states().find(({ state }) => state === "failed");
     return failed === undefined ? "" : `cannot capture ${failed.name}: ${failed.problem}`;

@@ -3,9 +3,9 @@ import { isIP } from "node:net";
 import { haveSameItems } from "../../../core/collections/reuse.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import type { InstanceView, MeshView, ServiceView } from "../../../core/view.ts";
-import { CLUSTER_TAG } from "../../../policies/network/contract.ts";
+import { CLUSTER_TAG, POD_SERVICE } from "../../../policies/network/contract.ts";
 import { type CaptureTarget, isSameTarget } from "../../listeners/captured-targets.ts";
-import { keyOf, type Service } from "../objects.ts";
+import { keyOf, type Namespace, type Service } from "../objects.ts";
 import { ADDRESSES_TAG, isHeadless, PORTS_TAG, protocolOf, tcpPortsOf } from "./instances.ts";
 import type { RouteProtocols } from "./route-protocols.ts";
 
@@ -157,17 +157,19 @@ function revise(derived: Derived, { entries, targets }: Adoption): boolean {
 
 /**
  * Callers of a headless Service dial its pods, so each pod's address leads to that instance. `all`: the
- * Services of the whole cluster, whose addresses no instance may claim.
+ * Services of the whole cluster, whose addresses no instance may claim. In `namespaces`, the same holds
+ * for all guarded ports.
  */
 export function headlessTargets(
   services: readonly Service[],
   all: readonly Service[],
   view: View,
   cluster: string,
+  namespaces: readonly Namespace[] = [],
 ): CaptureTarget[] {
-  const instances = services
-    .filter(isHeadless)
-    .flatMap((service) => view.services.get(keyOf(service) as ServiceKey)?.instances ?? [])
+  const ofPods = namespaces.map(({ metadata }) => `${metadata.name}/${POD_SERVICE}`);
+  const instances = [...ofPods, ...services.filter(isHeadless).map(keyOf)]
+    .flatMap((key) => view.services.get(key as ServiceKey)?.instances ?? [])
     .filter(({ tags, conflict }) => tags[CLUSTER_TAG] === cluster && !conflict);
   if (instances.length === 0) return [];
   const reserved = new Set(all.flatMap(clusterAddressesOf));

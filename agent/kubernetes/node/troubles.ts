@@ -2,7 +2,14 @@
 import { listNames } from "../../../observe/format.ts";
 import type { Concern } from "../../../observe/report.ts";
 import { CONSENT, type ForeignPolicy } from "../foreign-policies.ts";
-import { keyOf, MESH_LABEL, type Namespace, type Pod, type Service } from "../objects.ts";
+import {
+  isOptedOut,
+  keyOf,
+  MESH_LABEL,
+  type Namespace,
+  type Pod,
+  type Service,
+} from "../objects.ts";
 
 /** With the value "expected", it keeps a pod that is not captured out of the verdict. */
 export const EXPECTED_ANNOTATION = "grapevine.dev/uncaptured";
@@ -35,7 +42,7 @@ const UNCAPTURED = {
 } as const;
 
 export function uncaptured(pod: Pod, why: keyof typeof UNCAPTURED): Trouble[] {
-  if (pod.metadata.annotations?.[EXPECTED_ANNOTATION] === "expected") return [];
+  if (isOptedOut(pod) || pod.metadata.annotations?.[EXPECTED_ANNOTATION] === "expected") return [];
   const [reason, remedy] = UNCAPTURED[why];
   const subject = keyOf(pod);
   const title = `Pod ${subject} is not captured`;
@@ -76,6 +83,15 @@ export function mislabelled({ metadata: { name, labels } }: Namespace): Trouble[
     `kubectl label namespace ${name} ${MESH_LABEL}=enabled --overwrite`,
   );
   return [{ ...trouble, mayPass: false }];
+}
+
+export function misannotated({ metadata: { name } }: Namespace, annotation: string): Trouble {
+  const trouble = platformTrouble(
+    `The namespace ${name} exempts no port`,
+    `Its annotation ${annotation} is not a list of numbers from 1 to 65535.`,
+    `kubectl annotate namespace ${name} ${annotation}=9090,9100 --overwrite`,
+  );
+  return { ...trouble, mayPass: false };
 }
 
 function replacing(namespace: string): string {

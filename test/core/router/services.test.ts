@@ -18,6 +18,16 @@ describe("Services", () => {
     expect(known.find(key, other)).toBe(known.find(key, view));
   });
 
+  it("uses an instance of last resort only while there is no other", () => {
+    const last = { ...instance("a", "n1"), weight: 0, tags: { "grapevine.dev/last-resort": "" } };
+    const drained = { ...instance("b", "n1"), weight: 0 };
+    const ringOf = (...instances: (typeof drained)[]) =>
+      services()
+        .find(key, meshView(instances))
+        ?.ring.members.map(({ id }) => id);
+    expect([ringOf(last, drained), ringOf(last, instance("c", "n2"))]).toEqual([["a"], ["c"]]);
+  });
+
   it("lets go of the views in which its instances were new", async () => {
     const known = services();
     const references = ["a", "b", "c", "d"].map((id) => {

@@ -51,6 +51,7 @@ describe("Services that lead to one port of a pod", () => {
     "shop/orders/a": { 80: 8080 },
     "shop/admin/a": { 80: 8080 },
     "shop/v1/a": { 81: 8080, 90: 9090 },
+    "shop/grapevine-pods/a": { 8080: 8080, 9100: 9100 },
   };
   const only = (name: string, from: string, more = {}) =>
     accessPolicy({ targetRefs: [{ name }], allow: [{ from: [`shop/${from}`] }], ...more }, name);
@@ -81,6 +82,26 @@ describe("Services that lead to one port of a pod", () => {
   it("follow their own policy if they have one, and leave other ports open", () => {
     expect(admitted([only("orders", "web"), only("v1", "job")])).toEqual(["job"]);
     expect(admitted([only("orders", "web")], "v1", 90)).toHaveLength(3);
+  });
+
+  it("judge a call to the pod's address, and the namespace judges one to any other port", () => {
+    const policies = [only("orders", "web"), accessPolicy({ allow: [{ from: ["shop/ops"] }] })];
+    expect(admitted(policies, "grapevine-pods", 8080)).toEqual(["web", "ops"]);
+    expect(admitted(policies, "grapevine-pods", 9100)).toEqual(["ops"]);
+  });
+
+  it("admit by the pod's port, and deny by that or the Service's", () => {
+    const counts = (spec: object) =>
+      [81, 90].map((port) => admitted([accessPolicy(spec)], "v1", port).length);
+    const allow = [{ from: ["*"] }];
+    expect([9090, 90].map((port) => counts({ allow: [{ ports: [port] }] }))).toEqual([
+      [0, 3],
+      [0, 0],
+    ]);
+    expect([9090, 90].map((port) => counts({ allow, deny: [{ ports: [port] }] }))).toEqual([
+      [3, 0],
+      [3, 0],
+    ]);
   });
 
   it("count for a dry run", () => {

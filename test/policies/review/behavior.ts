@@ -1,5 +1,6 @@
 /** What a mesh does with an object in it. Nothing here merely repeats the object's text. */
 
+import { plaintextPortsOf } from "../../../agent/capture/guarded.ts";
 import { sealSecret } from "../../../agent/policies/secrets.ts";
 import type { PolicyDocument, PolicyObject } from "../../../core/policy.ts";
 import { SeededRandom } from "../../../core/random.ts";
@@ -105,7 +106,9 @@ function withoutQuotes(key: string, value: unknown): unknown {
 
 function verdicts(documents: Documents): unknown {
   const rules = new AccessTable(documents).find(ORDERS)?.enforced;
-  return rules?.judge("shop/web", { kind: "http", method: "GET", path: "/a" }).isAdmitted ?? "open";
+  const ports = () => ({ servicePort: 80, podPort: 80 });
+  const verdict = rules?.judge("shop/web", { kind: "http", method: "GET", path: "/a" }, ports);
+  return [verdict?.isAdmitted ?? "open", plaintextPortsOf(documents, "shop", [ORDERS])];
 }
 
 function privacy(documents: Documents): unknown {

@@ -208,7 +208,7 @@ function policies(kind: string, ...specs: readonly object[]): PolicyObject[] {
   return specs.map((spec) => withSpec(kind, { targetRefs, ...spec }));
 }
 
-const ACCESS_RULE = { from: ["shop/web"], methods: ["GET"], paths: ["/a"] };
+const ACCESS_RULE = { from: ["shop/web"], methods: ["GET"], paths: ["/a"], ports: [80] };
 const HASH_KEYS = [
   { header: "x-user" },
   { cookie: "user" },
@@ -289,6 +289,7 @@ export const SAMPLES: readonly PolicyObject[] = [
     "AccessPolicy",
     { allow: [ACCESS_RULE] },
     { allow: [{ from: ["*"] }], deny: [ACCESS_RULE] },
+    { plaintextPorts: [80] },
     { dryRun: true },
   ),
   ...policies("ServicePolicy", ...HASH_KEYS.map((hashKey) => ({ balancing: "Hash", hashKey })), {

@@ -266,6 +266,11 @@ spec:
                         items:
                           type: string
                         nullable: true
+                      ports:
+                        type: array
+                        items:
+                          type: integer
+                        nullable: true
                   nullable: true
                 allow:
                   type: array
@@ -288,6 +293,16 @@ spec:
                         items:
                           type: string
                         nullable: true
+                      ports:
+                        type: array
+                        items:
+                          type: integer
+                        nullable: true
+                  nullable: true
+                plaintextPorts:
+                  type: array
+                  items:
+                    type: integer
                   nullable: true
             status:
               type: object

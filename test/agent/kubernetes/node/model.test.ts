@@ -1,11 +1,13 @@
 import { describe, expect, it } from "vitest";
 import type { Objects } from "../../../../agent/kubernetes/node/cluster-objects.ts";
+import { protectionOf } from "../../../../agent/kubernetes/node/guards.ts";
 import { protocolOf } from "../../../../agent/kubernetes/node/instances.ts";
 import { type Inputs, NodeModel } from "../../../../agent/kubernetes/node/model.ts";
 import { TroubleLog } from "../../../../agent/kubernetes/node/troubles.ts";
 import type { Pod, Service } from "../../../../agent/kubernetes/objects.ts";
 import type { Registration } from "../../../../agent/registrations/registration.ts";
 import { isLabel } from "../../../../core/names.ts";
+import { accessPolicy } from "../../../policies/access/fixture.ts";
 
 const uid = (n: number) => `0000000${n}-0000-4000-8000-000000000000`;
 const path = (n: number) => `/host/netns/cni-${uid(n)}`;
@@ -96,7 +98,6 @@ describe("instances", () => {
   });
 
   it.each<[string, Partial<Pod>]>([
-    ["is terminating", { metadata: { name: "web", deletionTimestamp: "now" } }],
     ["waits for a gate", { spec: { readinessGates: [{ conditionType: "warm" }] } }],
     ["is not ready", { status: { phase: "Running", podIP: "10.0.0.1" } }],
   ])("leave out a pod that %s, unless its Service publishes it", (_title, more) => {
@@ -107,6 +108,34 @@ describe("instances", () => {
     expect(
       plan({ pods, services: [service("web", { publishNotReadyAddresses: true })] }).instances,
     ).toHaveLength(1);
+  });
+
+  it("keep a terminating pod as the last resort, except of a headless Service", () => {
+    const pods = [pod(1, "web", { metadata: { name: "web", deletionTimestamp: "now" } })];
+    const offered = (spec: Service["spec"]) =>
+      plan({ pods, services: [service("web", spec)] }).instances.map(({ weight, tags }) => [
+        weight,
+        tags["grapevine.dev/last-resort"],
+      ]);
+    expect([{}, { publishNotReadyAddresses: true }, { clusterIP: "None" }].map(offered)).toEqual([
+      [[0, "terminating"]],
+      [[1, undefined]],
+      [],
+    ]);
+  });
+
+  it("take a port's name from the first container, and from no init container that has ended", () => {
+    const listening = (containerPort: number, more = {}) => ({
+      ports: [{ name: "web", containerPort }],
+      ...more,
+    });
+    const targetOf = (spec: Pod["spec"]) =>
+      plan({ ...WEB, pods: [pod(1, "web", { spec })] }).instances[0]?.ports[0]?.target;
+    const initContainers = [listening(1), listening(2, { restartPolicy: "Always" })];
+    expect(targetOf({ initContainers, containers: [listening(3), listening(4)] })).toMatchObject({
+      port: 3,
+    });
+    expect(targetOf({ initContainers, containers: [] })).toMatchObject({ port: 2 });
   });
 
   it("have ids that are labels, and differ by slot and protocol", () => {
@@ -278,4 +307,57 @@ it("reports what cannot pass at once, and the rest if it lasts", () => {
   };
   expect(subjectsAt(0)).toEqual(["shop/web-1"]);
   expect(subjectsAt(20_000)).toEqual(["shop/web-1", "shop/lost-2"]);
+});
+
+describe("a closed namespace", () => {
+  const closed = (...specs: object[]) => protectionOf(specs.map((spec) => accessPolicy(spec)));
+  const annotated = (ports: string) => [
+    { metadata: { name: "shop", annotations: { "grapevine.dev/plaintext-ports": ports } } },
+  ];
+  const LONER = { pods: [pod(1, "loner")] };
+
+  it("guards all ports of a pod without a Service, and offers the declared ones at its address", () => {
+    const { capture, instances, rights } = plan(LONER, closed({}));
+    expect(capture).toMatchObject({
+      namespaces: [{ guardedPorts: [8080], openPorts: [] }],
+      closedAddresses: [{ host: "10.0.0.1", openPorts: [] }],
+    });
+    expect(rights.services).toEqual(["shop/grapevine-pods"]);
+    expect(plan(LONER, { view: viewOf({ a: instances }) }).capture.targets).toMatchObject([
+      { address: "10.0.0.1", port: 8080, service: "shop/grapevine-pods", isHttp: false },
+    ]);
+  });
+
+  it("is not closed by a dry run, nor opened by one", () => {
+    expect(plan(LONER, closed({ dryRun: true })).capture.closedAddresses).toEqual([]);
+    const { capture } = plan(LONER, closed({}, { dryRun: true, plaintextPorts: [8080] }));
+    expect(capture.namespaces).toMatchObject([{ openPorts: [] }]);
+  });
+
+  it("leaves open what its annotation or the pod's policies exempt", () => {
+    const ofWeb = { targetRefs: [{ name: "web" }], plaintextPorts: [1] };
+    const protection = closed({ plaintextPorts: [8080] }, ofWeb);
+    const { capture, instances } = plan({ ...LONER, namespaces: annotated(" 2,3\n") }, protection);
+    expect([capture.namespaces, instances]).toMatchObject([[{ openPorts: [2, 3, 8080] }], []]);
+  });
+
+  it("names an annotation that it cannot read, and exempts nothing", () => {
+    const { capture, troubles } = plan(
+      { ...LONER, namespaces: annotated("2,metrics") },
+      closed({}),
+    );
+    expect([capture.namespaces, troubles]).toMatchObject([
+      [{ openPorts: [] }],
+      [{ title: "The namespace shop exempts no port" }],
+    ]);
+  });
+
+  it("guards a pod that opts out, which is otherwise left alone", () => {
+    const metadata = { name: "a", labels: { "grapevine.dev/mesh": "disabled" } };
+    const objects = { pods: [pod(1, "loner", { metadata })] };
+    expect(plan(objects)).toMatchObject({ capture: { released: [path(1)] }, troubles: [] });
+    expect(plan(objects, closed({})).capture.namespaces).toMatchObject([
+      { isExcluded: true, openPorts: [] },
+    ]);
+  });
 });

@@ -1,0 +1,78 @@
+/** Which ports of a cluster's pods refuse plaintext, according to the cluster's objects. Pure. */
+import type { PolicyDocument, PolicyObject } from "../../core/policy.ts";
+import type { WallMillis } from "../../core/types.ts";
+import { keyOfObject } from "../../policies/documents/kinds.ts";
+import { isPort } from "../../transport/capture/rules.ts";
+import { distinct, guardOf, protectionOf } from "./node/guards.ts";
+import { declaredPortsOf, portsOf, ServiceIndex } from "./node/instances.ts";
+import {
+  hasNetwork,
+  inNamespaces,
+  isEnrolled,
+  type KubernetesObject,
+  keyOf,
+  type Pod,
+  type Service,
+} from "./objects.ts";
+
+/** Prometheus dials this port, whether or not a container declares it. */
+const SCRAPED_PORT = "prometheus.io/port";
+
+export interface PortRow {
+  /** "NAMESPACE/NAME". */
+  readonly pod: string;
+  /** Null for all ports that no other row of the pod has. */
+  readonly port: number | null;
+  readonly plaintext: "open" | "refused";
+  /** The Services that lead to it. */
+  readonly services: readonly string[];
+  /** Whether callers in the mesh that a policy admits can reach it. */
+  readonly isReachable: boolean;
+}
+
+/** For the pods of labelled namespaces. */
+export function surveyPorts(objects: readonly (KubernetesObject & { kind?: string })[]): PortRow[] {
+  const ofKind = (kind: string) => objects.filter((each) => each.kind === kind);
+  const namespaces = ofKind("Namespace").filter(isEnrolled);
+  const byName = new Map(namespaces.map((each) => [each.metadata.name, each]));
+  const index = new ServiceIndex(ofKind("Service") as unknown as Service[]);
+  const protection = protectionOf(ofKind("AccessPolicy").map(asDocument));
+  const pods = inNamespaces(ofKind("Pod") as unknown as Pod[], namespaces).filter(hasNetwork);
+  return pods.flatMap((pod) => {
+    const services = index.of(pod);
+    const namespace = byName.get(pod.metadata.namespace ?? "");
+    const { guardedPorts, openPorts } = guardOf(pod, services, namespace, protection);
+    const listed = services.flatMap((service) =>
+      portsOf(pod, service).map(({ port }) => ({ port, name: service.metadata.name })),
+    );
+    const known = distinct([
+      ...listed.map(({ port }) => port),
+      ...declaredPortsOf(pod).map(({ containerPort }) => containerPort),
+      ...[Number(pod.metadata.annotations?.[SCRAPED_PORT])].filter(isPort),
+      ...(openPorts ?? []),
+    ]);
+    return [...known, null].map((port): PortRow => {
+      const isListed = port !== null && guardedPorts.includes(port);
+      const isRefused = isListed || openPorts?.includes(port ?? 0) === false;
+      return {
+        pod: keyOf(pod),
+        port,
+        plaintext: isRefused ? "refused" : "open",
+        services: listed.filter((each) => each.port === port).map(({ name }) => name),
+        isReachable: isListed || !isRefused,
+      };
+    });
+  });
+}
+
+function asDocument(item: KubernetesObject): PolicyDocument {
+  const object = item as unknown as PolicyObject;
+  const at = 0 as WallMillis;
+  return {
+    ...keyOfObject(object, "default"),
+    generation: 1,
+    createdAt: at,
+    acceptedAt: at,
+    object,
+  };
+}

@@ -1,0 +1,59 @@
+/** `grapevine kubernetes ports`: lists the ports of pods that refuse plaintext. */
+import { buffer } from "node:stream/consumers";
+import { type PortRow, surveyPorts } from "../../agent/kubernetes/port-survey.ts";
+import { decodeFileText } from "../../core/file-text.ts";
+import { isRecord } from "../../core/trust/fields.ts";
+import { type Command, usageError } from "../command.ts";
+import { print } from "../output.ts";
+import { formatTable, type TableColumn } from "../text-table.ts";
+
+const SOURCE = "kubectl get namespaces,pods,services,accesspolicies -A -o json";
+const COLUMNS: readonly TableColumn<PortRow>[] = [
+  { title: "POD", cell: ({ pod }) => pod },
+  { title: "PORT", cell: ({ port }) => port ?? "others" },
+  { title: "PLAINTEXT", cell: ({ plaintext }) => plaintext },
+  { title: "FROM THE MESH", cell: ({ isReachable }) => (isReachable ? "reachable" : "closed") },
+  { title: "SERVICES", cell: ({ services }) => services.join(", ") || "-" },
+];
+
+export const command: Command = {
+  path: ["kubernetes", "ports"],
+  summary: "list the ports of pods, and whether AccessPolicies close them to plaintext",
+  details:
+    "It reads the cluster's objects from standard input, and needs no agent, so it also tells what " +
+    "an upgrade will close. It does not see policies that were applied with `grapevine policy apply`, " +
+    "or ports on which a pod listens without declaring them; these count as `others`.",
+  positionals: [],
+  flags: [
+    { name: "unlisted", kind: "switch", summary: "show only refused ports that no Service lists" },
+  ],
+  examples: ["grapevine kubernetes ports --unlisted < objects.json"],
+  async run(call) {
+    const text = call.terminal.interactive ? "" : decodeFileText(await buffer(process.stdin));
+    const isUnlisted = (row: PortRow) => row.plaintext === "refused" && row.services.length === 0;
+    const all = surveyPorts(readObjects(text));
+    const rows = call.values.has("unlisted") ? all.filter(isUnlisted) : all;
+    return print(call, rows, () =>
+      rows.length === 0 ? "no such ports\n" : formatTable(rows, COLUMNS, call.terminal.style),
+    );
+  },
+};
+
+function readObjects(text: string): Parameters<typeof surveyPorts>[0] {
+  const refuse = (why: string) => usageError(`${why}; pipe in the output of: ${SOURCE}`);
+  let list: unknown;
+  try {
+    list = JSON.parse(text);
+  } catch {
+    throw refuse("standard input is not JSON");
+  }
+  const items = isRecord(list) ? list["items"] : undefined;
+  const isObject = (item: unknown) => isRecord(item) && isRecord(item["metadata"]);
+  if (!Array.isArray(items) || !items.every(isObject)) {
+    throw refuse("standard input is not a list of objects");
+  }
+  for (const kind of ["Namespace", "Pod", "Service"]) {
+    if (!items.some((item) => item.kind === kind)) throw refuse(`the list has no ${kind}`);
+  }
+  return items;
+}
