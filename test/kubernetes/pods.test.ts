@@ -138,7 +138,7 @@ describe.skipIf(HAS_NO_LAB)("pods", () => {
       lab.attempt("h1", ["curl", "-sS", "-m", "3", `${ADDRESSES[node]}:${NODE_PORT}`]);
     await until(async () => UNREACHABLE.test((await viaNodePort("n2")).stderr));
     expect((await viaNodePort("n1")).stderr).toMatch(UNREACHABLE);
-    expect(await curl(east, BATCH, direct, 3)).toMatch(UNREACHABLE);
+    await answers(east, BATCH, direct, /does not admit/);
     expect(await curl(east, OUTSIDER, direct, 3)).toMatch(UNREACHABLE);
     // As the kubelet's probes do.
     expect(await lab.run("n2", ["curl", "-sS", direct])).toBe("reviews plaintext");
