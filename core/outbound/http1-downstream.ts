@@ -36,7 +36,7 @@ import { type ClientContext, type ListenedConnection, tunnelHead } from "./clien
 import { beginsWithRequest, ClientTunnel, cancelClosed } from "./client-tunnel.ts";
 import { type ListenerMode, RELAY_AUTHORITY } from "./destination.ts";
 import { Http2Downstream } from "./http2-downstream.ts";
-import { readDestination, readOutboundRequest, readUser } from "./read-request.ts";
+import { readDestination, readOutboundRequest, readProof, readUser } from "./read-request.ts";
 import { ResponseWriter } from "./response-writer.ts";
 
 type Phase =
@@ -81,6 +81,8 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
    * The proxy's user of the last request; everything inside a CONNECT tunnel belongs to the same one.
    */
   #user: ProxyUser | undefined;
+  /** The credentials of a CONNECT or an upgrade. What follows relies on them without repeating them. */
+  #proof = "";
   /** The user for whom a relay has opened this connection. */
   #relayedUser: ProxyUser | undefined;
   /** The first bytes of a tunnel out of the mesh are awaited, in case they are a request. */
@@ -128,6 +130,10 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
   }
 
   onSweep(now: number): void {
+    if (this.#proof !== "" && this.#context.userOf(this.#proof)?.isAuthenticated !== true) {
+      this.destroy();
+      return;
+    }
     if (this.#tunnel !== undefined && this.#mode.kind !== "gateway") this.#request?.checkRoute();
     if (this.#isBackedUp) return;
     if (this.#deadline === SINCE_NOW) this.#deadline = now + this.#context.limits.idleTimeoutMs;
@@ -327,6 +333,9 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
   #ask(parsed: ParsedRequest, at: number, end: number): number {
     const { request } = parsed;
     this.#user = readUser(this.#context) ?? this.#connectedUser;
+    if (request.method === "CONNECT" || request.upgrade !== undefined) {
+      this.#proof = readProof(this.#context) || this.#proof;
+    }
     const destination = readDestination(parsed, this.#mode, this.#context, this.#user);
     if (destination instanceof GrapevineError) {
       this.onFail(destination);

@@ -27,6 +27,13 @@ export function readUser(context: ClientContext): ProxyUser | undefined {
   return context.userOf(readText(head.credentials, head.credentialsEnd));
 }
 
+/** The credentials of the request in SCRATCH, if they prove a workload; otherwise "". */
+export function readProof(context: ClientContext): string {
+  if (head.credentials === 0 || context.user !== undefined) return "";
+  const authorization = readText(head.credentials, head.credentialsEnd);
+  return context.userOf(authorization)?.isAuthenticated === true ? authorization : "";
+}
+
 /** Where the request goes, or why it is refused. */
 export function readDestination(
   parsed: ParsedRequest,

@@ -53,12 +53,12 @@ describe.each(["0", "1"])("with %s data threads", (threads) => {
   }
 
   /** A connection to the echo server: through the proxy, or through a port. */
-  async function open(to: string | number): Promise<net.Socket> {
+  async function open(to: string | number, fields = ""): Promise<net.Socket> {
     const attempt = async () => {
       const port = typeof to === "number" ? to : portOf(near.proxy);
       const socket = net.connect(port, "127.0.0.1").on("error", () => {});
       const isProxied = typeof to === "string";
-      const head = `CONNECT ${to} HTTP/1.1\r\nHost: ${to}\r\n\r\n`;
+      const head = `CONNECT ${to} HTTP/1.1\r\nHost: ${to}\r\n${fields}\r\n`;
       const isConnected = !isProxied || (await reply(socket, head)).startsWith("HTTP/1.1 200");
       if (isConnected && (await reply(socket, "ping")) === "ping") return socket;
       socket.destroy();
@@ -170,6 +170,22 @@ describe.each(["0", "1"])("with %s data threads", (threads) => {
     expect(await closing(await open(port), () => lead("green"))).toBeGreaterThan(DRAIN_MS);
     const ms = await closing(await open(port), async () => listen(await freePort()));
     expect(ms).toBeGreaterThan(DRAIN_MS);
+  });
+
+  it.concurrent("closes a tunnel that was opened with the password of a removed workload", async () => {
+    await register("vault");
+    const openAs = async (name: string) => {
+      const given = await fleet.api(near, "PUT", `/v1/workloads/shop/${name}`, {});
+      const { username, password } = new URL((given as { proxy: string }).proxy);
+      return open(
+        "vault.mesh:80",
+        `Proxy-Authorization: Basic ${btoa(`${username}:${password}`)}\r\n`,
+      );
+    };
+    const [leaked, kept] = [await openAs("leaked"), await openAs("kept")];
+    await closing(leaked, () => fleet.api(near, "DELETE", "/v1/workloads/shop/leaked"));
+    expect(await reply(kept, "still")).toBe("still");
+    kept.destroy();
   });
 
   it.concurrent("closes a connection that leaves the mesh once that is denied", async () => {
