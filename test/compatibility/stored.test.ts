@@ -165,7 +165,8 @@ describe.each(MESH_RELEASES)("from release $name", (release) => {
     expect((await user.run(CURRENT, "ca issue --ca ca --renew b.id")).stderr).toContain("revoked");
     await user.must(CURRENT, "ca revoke --ca ca --name a");
     const { list } = JSON.parse(readFileSync(user.path("ca/revocations.json"), "utf8"));
-    expect(atob(list).match(/serial/g)).toHaveLength(2);
+    // The earlier entry, the certificate of a, and its key.
+    expect(atob(list).match(/serial/g)).toHaveLength(3);
   });
 });
 
