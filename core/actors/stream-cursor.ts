@@ -5,6 +5,9 @@ import type { ActorCaller } from "./idempotent-call.ts";
 import { PromiseCall } from "./promise-call.ts";
 import { PULL_TIMEOUT_MS } from "./streams.ts";
 
+/** Other errors of a second try only say that no host has the stream. */
+const OF_STREAMS: ReadonlySet<string> = new Set(["canceled", "overloaded", "access_denied"]);
+
 export class StreamCursor {
   readonly #caller: ActorCaller;
   readonly #target: CallTarget;
@@ -12,6 +15,7 @@ export class StreamCursor {
   readonly #id: number;
   /** The actor's state is too new for its owner, so it runs on a host with the latest version. */
   #isOnLatest = false;
+  #isFound = false;
   #pull: PromiseCall | undefined;
 
   constructor(caller: ActorCaller, target: CallTarget, method: string, id: number) {
@@ -37,20 +41,24 @@ export class StreamCursor {
   }
 
   /** Ids are random, so it does no harm to ask a host that does not have the stream. */
-  #send(isClosing: boolean, done: (itemsOrError: unknown) => void, isLastTry = false): void {
+  #send(isClosing: boolean, done: (itemsOrError: unknown) => void, former?: GrapevineError): void {
+    const found = (items: unknown) => {
+      this.#isFound = true;
+      done(items);
+    };
     const failed = (error: unknown) => {
-      const isUnknown = error instanceof GrapevineError && error.short === "actor_moved";
-      if (!isUnknown || isLastTry) {
-        done(error);
-        return;
+      if (!(error instanceof GrapevineError)) done(error);
+      else if (former !== undefined) done(OF_STREAMS.has(error.short) ? error : former);
+      else if (this.#isFound || error.short !== "actor_moved") done(error);
+      else {
+        this.#isOnLatest = true;
+        this.#send(isClosing, done, error);
       }
-      this.#isOnLatest = !this.#isOnLatest;
-      this.#send(isClosing, done, true);
     };
     const now = this.#caller.now();
     const args = [this.#id, isClosing];
     const dueAt = now + PULL_TIMEOUT_MS;
-    const call = new PromiseCall(this.#target, this.#method, args, false, dueAt, done, failed);
+    const call = new PromiseCall(this.#target, this.#method, args, false, dueAt, found, failed);
     call.startedAt = now;
     call.idempotencyKey = PULL_MARK;
     call.isForLatest = this.#isOnLatest;

@@ -17,6 +17,6 @@ it("looks for a stream on the latest host once, and stays where it has found it"
   const cursor = new StreamCursor(caller, new CallTarget(actorService("room"), "a"), "watch", 1);
   const results: unknown[] = [];
   for (home of ["latest", "latest", "nowhere"]) cursor.pull((result) => results.push(result));
-  expect(asked).toEqual(["owner", "latest", "latest", "latest", "owner"]);
+  expect(asked).toEqual(["owner", "latest", "latest", "latest"]);
   expect(results).toMatchObject([[], [], { short: "actor_moved" }]);
 });
