@@ -201,6 +201,10 @@ export class MeshNode<Instance extends LocalInstance> {
   }
 
   /** The current routes; a request keeps those with which it started. */
+  get network(): DataNode<Instance>["network"] {
+    return this.#data.network;
+  }
+
   get routing(): CompiledRouting {
     return this.#data.routing;
   }

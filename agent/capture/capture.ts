@@ -58,6 +58,11 @@ export class Capture {
     return this.#options.parent.ask({ kind: "survey", folder, known });
   }
 
+  /** Why servers do not see the addresses of their callers; "" if they do. */
+  get callerProblem(): string {
+    return this.#options.parent.callerProblem ?? "";
+  }
+
   states(): NamespaceState[] {
     const states = [...this.#namespaces.values()].map(({ state }) => state);
     const problem = this.#problem;
@@ -169,10 +174,9 @@ export class Capture {
     const stale = withoutEndsOf(this.#targets, targets);
     this.#hasStaleTargets = stale.length > 0;
     await tellTargets([...stale, ...targets]);
-    await parent.ask({
-      kind: "targets",
-      targets: targets.map(({ address, port }) => ({ host: address, port })),
-    });
+    const endOf = ({ address, port }: CaptureTarget) => ({ host: address, port });
+    const refused = targets.filter(({ isRefused }) => isRefused).map(endOf);
+    await parent.ask({ kind: "targets", targets: targets.map(endOf), refused });
     this.#givenTargets = given;
     this.#targets = targets;
     this.#targetsVersion += 1;

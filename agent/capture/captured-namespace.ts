@@ -15,7 +15,7 @@ import {
 } from "./wanted.ts";
 
 export interface NamespaceSeams {
-  readonly parent: Pick<ParentLink, "ask">;
+  readonly parent: Pick<ParentLink, "ask"> & Partial<Pick<ParentLink, "callerProblem">>;
   readonly openListener: OpenServiceListener;
   /** Throws if the agent's certificate does not permit the workload. */
   readonly refuseForeign: (workload: string) => void;

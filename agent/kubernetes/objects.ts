@@ -31,6 +31,7 @@ export interface Pod extends KubernetesObject {
     readonly nodeName?: string;
     readonly serviceAccountName?: string;
     readonly hostNetwork?: boolean;
+    readonly runtimeClassName?: string;
     readonly hostname?: string;
     readonly subdomain?: string;
     readonly readinessGates?: readonly { readonly conditionType: string }[];

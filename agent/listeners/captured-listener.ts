@@ -38,6 +38,7 @@ export function openCapturedListener(
     user: isHost
       ? undefined
       : { service: workload, isAuthenticated: true, namespace: workload.split("/")[0], pod },
+    watchers: targets.watchers,
     callOf: (socket) => {
       const dialled = originalDestination(socket, isSix);
       return dialled && targets.find(dialled, view(), isHost);

@@ -2,6 +2,7 @@
 import { SocketAddress } from "node:net";
 import type { MeshTarget } from "../../core/names.ts";
 import type { FixedMode } from "../../core/outbound/destination.ts";
+import type { Draft } from "../../core/record.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { type MeshView, protocolAt } from "../../core/view.ts";
 import type { HostPort } from "../../transport/addresses.ts";
@@ -17,6 +18,8 @@ export interface CaptureTarget {
   readonly servicePort?: number | undefined;
   /** Otherwise, bytes are forwarded. */
   readonly isHttp: boolean;
+  /** Nothing serves it, so connections are refused before they open. */
+  readonly isRefused?: boolean;
 }
 
 export function isSameTarget(one: CaptureTarget, other: CaptureTarget): boolean {
@@ -26,7 +29,8 @@ export function isSameTarget(one: CaptureTarget, other: CaptureTarget): boolean 
     one.service === other.service &&
     one.instance === other.instance &&
     one.servicePort === other.servicePort &&
-    one.isHttp === other.isHttp
+    one.isHttp === other.isHttp &&
+    one.isRefused === other.isRefused
   );
 }
 
@@ -38,13 +42,18 @@ export type CaptureUpdate =
 /** A port scan must not fill the memory. */
 const NAMED_MODES_MAX = 16_384;
 
+/** Open connections share it, and so follow a change of the address's destination. */
 interface KnownCall extends CapturedCall {
-  readonly target: CaptureTarget;
+  readonly mode: Draft<Extract<FixedMode, { kind: "service" }>>;
+  target: CaptureTarget;
+  isOver: boolean;
   /** The number of the last update that has listed it. */
   listedBy: number;
 }
 
 export class CapturedTargets {
+  /** Called when destinations have ended. */
+  readonly watchers = new Set<() => void>();
   readonly #targets = new Map<string, KnownCall>();
   #updates = 0;
   #names = new Map<string, MeshTarget>();
@@ -86,20 +95,33 @@ export class CapturedTargets {
   /** Targets that stay keep their mode. */
   #replaceTargets(targets: readonly CaptureTarget[]): void {
     this.#updates += 1;
+    const ended: KnownCall[] = [];
     for (const target of targets) {
-      const { address, port, service, instance, servicePort = port, isHttp } = target;
-      const key = `${canonical(address)} ${port}`;
+      const key = `${canonical(target.address)} ${target.port}`;
+      const { isHttp } = target;
       const known = this.#targets.get(key);
-      if (known !== undefined && isSameTarget(known.target, target)) known.listedBy = this.#updates;
-      else {
-        const mode = { kind: "service", service, instance, port: servicePort } as const;
-        this.#targets.set(key, { mode, isHttp, target, listedBy: this.#updates });
+      if (known?.isHttp === isHttp) {
+        if (known.target !== target) Object.assign(known.mode, modeOf(target));
+        known.target = target;
+        known.listedBy = this.#updates;
+        continue;
       }
+      if (known !== undefined) ended.push(known);
+      const call = { mode: modeOf(target), isHttp, target, isOver: false, listedBy: this.#updates };
+      this.#targets.set(key, call);
     }
-    for (const [key, { listedBy }] of this.#targets) {
-      if (listedBy !== this.#updates) this.#targets.delete(key);
+    for (const [key, known] of this.#targets) {
+      if (known.listedBy === this.#updates) continue;
+      this.#targets.delete(key);
+      ended.push(known);
     }
+    for (const call of ended) call.isOver = true;
+    if (ended.length > 0) for (const watcher of this.watchers) watcher();
   }
+}
+
+function modeOf({ service, instance, port, servicePort = port }: CaptureTarget): KnownCall["mode"] {
+  return { kind: "service", service, instance, port: servicePort };
 }
 
 /** What a name with this IPv4 address resolves to where there is only IPv6. */

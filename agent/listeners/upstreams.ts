@@ -12,9 +12,11 @@ import type { Clock } from "../../core/seams.ts";
 import type { AcceptStream } from "../../core/stream/carrier.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
-import type { UpstreamTarget } from "../../transport/http/dial.ts";
+import { speaksHttp2 } from "../../policies/network/callers.ts";
+import type { NetworkPolicies } from "../../policies/network/network-policies.ts";
+import { type Network, SYSTEM_NETWORK, type UpstreamTarget } from "../../transport/http/dial.ts";
 import type { AcceptedSocket } from "../../transport/loop/bare-socket.ts";
-import { createNetDialer } from "../../transport/loop/net-dialer.ts";
+import { createNetDialer, type NetDialer } from "../../transport/loop/net-dialer.ts";
 import { flushAtTurnEnd } from "../../transport/loop/turn-end.ts";
 import type { Maintenance } from "../registrations/maintenance.ts";
 import type { Registrations } from "../registrations/registrations.ts";
@@ -28,6 +30,9 @@ interface Instances {
   readonly registrations: Pick<Registrations, "served" | "target">;
   readonly maintenance: Pick<Maintenance, "covers">;
   readonly routing: () => Routing;
+  /** Only the agent of a node has pods. */
+  readonly pods?: () => Pick<NetworkPolicies, "originOf">;
+  readonly openCallerSocket?: Network["openCallerSocket"];
 }
 
 export class Upstreams {
@@ -35,7 +40,7 @@ export class Upstreams {
   readonly #identities: ClientIdentities;
   readonly #clock: Clock;
   readonly #instances: Instances;
-  readonly #dialer = createNetDialer();
+  readonly #dialer: NetDialer;
   readonly #served: Pick<ServedRequests, "add">;
   #serving: Dispatcher<LocalInstance, UpstreamTarget> | undefined;
 
@@ -50,6 +55,8 @@ export class Upstreams {
     this.#clock = clock;
     this.#instances = instances;
     this.#served = served;
+    const { openCallerSocket } = instances;
+    this.#dialer = createNetDialer({ ...SYSTEM_NETWORK, openCallerSocket });
   }
 
   /** An instance of this host, or a server outside the mesh that a policy declares. */
@@ -97,6 +104,14 @@ export class Upstreams {
       isSecure: ({ tls }) => tls !== undefined,
       outside: outsideTarget,
       speaksHttp2: ({ service }, port) => this.#instances.routing().speaksHttp2(service, port),
+      pods: {
+        speaksHttp2,
+        targetFor: (target, call) => {
+          if ("unix" in target) return target;
+          const origin = this.#instances.pods?.().originOf(call, target.host);
+          return origin === undefined ? target : { ...target, origin };
+        },
+      },
     });
     this.#serving = serving;
     return (stream, word, at, end) => serving.accept(stream, word, at, end);

@@ -30,6 +30,7 @@ import {
 import { Upstreams } from "../listeners/upstreams.ts";
 import { keyHasher } from "../telemetry/key-hash.ts";
 import { ForwardedCalls } from "./forwarded-calls.ts";
+import { ForwardedSockets } from "./forwarded-sockets.ts";
 import { LocalInstances } from "./local-instances.ts";
 import type {
   DataEvent,
@@ -66,6 +67,7 @@ export class DataThread {
   readonly #captured = new CapturedTargets();
   readonly #outbox: Outbox;
   readonly #calls: ForwardedCalls;
+  readonly #sockets: ForwardedSockets;
   readonly #node: DataNode<LocalInstance>;
   readonly #upstreams: Upstreams;
   readonly #gateways: GatewayListeners;
@@ -89,10 +91,13 @@ export class DataThread {
     this.#gateways = new GatewayListeners(reader);
     this.#outbox = new Outbox(post, clock);
     this.#calls = new ForwardedCalls(post, (peer) => this.#node.links.certificateOf(peer));
+    this.#sockets = new ForwardedSockets(post);
     const instances = {
       registrations: this.#instances,
       maintenance: this.#instances,
       routing: () => this.#node.routing,
+      pods: () => this.#node.network,
+      openCallerSocket: this.#sockets.open,
     };
     this.#upstreams = new Upstreams(reader, clock, instances, {
       add: (attempt, ms) => this.#outbox.addServed(attempt, ms),
@@ -167,6 +172,9 @@ export class DataThread {
         this.#calls.forget(message.peer);
         if (message.isDead) this.#node.links.failPeer(message.peer, "its agent was declared dead");
         else this.#node.links.closePeer(message.peer, "its agent left the mesh");
+        return;
+      case "callerSocket":
+        this.#sockets.onAnswer(message);
         return;
       case "answer":
         this.#calls.onAnswer(message);

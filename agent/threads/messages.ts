@@ -11,6 +11,7 @@ import type { InstanceView, LocalInstance } from "../../core/view.ts";
 import type { DataSnapshot } from "../../node/data-node.ts";
 import type { LocalHealth } from "../../node/lapses.ts";
 import type { NetworkState } from "../../policies/network/contract.ts";
+import type { CallerOrigin } from "../../transport/http/dial.ts";
 import type { ListenerEvent } from "../../transport/http/listener.ts";
 import type { LinkTransportEvent } from "../../transport/link/link-transport.ts";
 import type { DataLoop } from "../../transport/loop/data-loop.ts";
@@ -104,6 +105,11 @@ export type ThreadUpdate =
   /** A member is dead or has left. */
   | { readonly kind: "gone"; readonly peer: NodeId; readonly isDead: boolean }
   | {
+      readonly kind: "callerSocket";
+      readonly request: number;
+      readonly descriptor: number | undefined;
+    }
+  | {
       readonly kind: "answer";
       readonly call: number;
       readonly error: Uint8Array | undefined;
@@ -165,6 +171,7 @@ export type ToMain =
       readonly access: PackedRows;
     }
   | { readonly kind: "event"; readonly event: DataEvent }
+  | { readonly kind: "callerSocket"; readonly request: number; readonly origin: CallerOrigin }
   | { readonly kind: "state"; readonly state: ThreadState }
   | { readonly kind: "done"; readonly id: number; readonly failure: Failure | undefined }
   | {

@@ -11,6 +11,7 @@ import type { InstanceView, LocalInstance } from "../../core/view.ts";
 import type { NodeListener } from "../../node/contract.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
 import type { AccessReport } from "../../policies/access/access-control.ts";
+import { openCallerSocket } from "../../transport/capture/parent-link.ts";
 import { logLinks } from "../telemetry/link-log.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { ServedRequests } from "../telemetry/served-requests.ts";
@@ -61,6 +62,12 @@ export class ThreadReports implements Inbox {
     if (message.kind === "requests") deliver(message, this);
     else if (message.kind === "call") this.#onCall(message, worker);
     else if (message.kind === "event") this.#onEvent(message.event, worker.thread);
+    else if (message.kind === "callerSocket") {
+      const { kind, request, origin } = message;
+      void openCallerSocket(origin).then((descriptor) =>
+        worker.tell({ kind, request, descriptor }),
+      );
+    }
   }
 
   onRecord(record: DecisionRecord): void {

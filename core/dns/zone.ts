@@ -88,7 +88,8 @@ function locate(name: string, { service, instance }: MeshTarget, view: MeshView)
         type: "SRV" as const,
         ttl: TTL_S,
         data: {
-          priority: isHealthy(each, view) ? PRIORITY_HEALTHY : PRIORITY_UNHEALTHY,
+          priority:
+            each.weight > 0 && isHealthy(each, view) ? PRIORITY_HEALTHY : PRIORITY_UNHEALTHY,
           weight: each.weight,
           port,
           target: meshHostOf({ service, instance: each.id }),

@@ -9,6 +9,7 @@ import { GrapevineError } from "../errors.ts";
 import { section } from "../http/field-lines.ts";
 import { head } from "../http/head.ts";
 import { meshHostOf } from "../names.ts";
+import type { PodCall } from "../router/pod-network.ts";
 import type { Timer } from "../seams.ts";
 import { FLAG_TUNNEL } from "../stream/frames.ts";
 import {
@@ -58,6 +59,11 @@ export interface DispatcherOptions<Instance extends LocalInstance, Target>
   readonly outside: (host: string, port: number, remote: string) => Target;
   /** Whether the instance speaks HTTP/2 there although it is registered as "http". */
   readonly speaksHttp2: (instance: Instance, port: number) => boolean;
+  /** For attempts that describe a calling pod. */
+  readonly pods?: {
+    speaksHttp2(description: string): boolean;
+    targetFor(target: Target, call: PodCall): Target;
+  };
 }
 
 /** Not gRPC-Web, which is made for HTTP/1.1. */
@@ -245,7 +251,7 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     peer: NodeId,
     isTunnel: boolean,
     opening: Opening,
-    { addressed, gateway }: OpeningExtension,
+    { addressed, gateway, pod }: OpeningExtension,
   ): Place<Instance, Target> | GrapevineError {
     const { self, gate, targetOf, outside, speaksHttp2 } = this.#options;
     const { name, port } = opening;
@@ -291,7 +297,15 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     place.client = client;
     place.target = target;
     place.isHttp2 = isHttp2;
+    if (pod !== "") this.#adaptToPod(place, { instance, isTunnel, caller, description: pod });
     return place;
+  }
+
+  #adaptToPod(place: Place<Instance, Target>, call: PodCall): void {
+    const { pods } = this.#options;
+    if (pods === undefined) return;
+    place.target = pods.targetFor(place.target, call);
+    place.isHttp2 ||= pods.speaksHttp2(call.description);
   }
 
   #admit(

@@ -64,9 +64,15 @@ export function destinationOf(request: Dialled, mode: ListenerMode): Destination
     };
   }
   const found = known.get(source);
-  // The port of a forward may change with the instances of its service.
-  const isCurrent = found !== undefined && (mode.kind === "proxy" || found.port === mode.port);
+  const isCurrent = found !== undefined && (mode.kind === "proxy" || leadsTo(mode, found));
   return isCurrent ? found : learn(source);
+}
+
+/** The port of a forward changes with the instances of its service, and a pod's address with its agent. */
+function leadsTo(mode: FixedMode, found: Destination): boolean {
+  if (found.port !== mode.port) return false;
+  if (mode.kind !== "service" || found.kind !== "mesh") return true;
+  return found.service === mode.service && found.instance === mode.instance;
 }
 
 function learn(source: FixedMode | Authority): Destination | HttpProblem {

@@ -119,7 +119,7 @@ export class Http2Request implements Caller, StreamHandler {
       this.onFail(destination);
       return;
     }
-    const front = readOutboundRequest(parsed, destination, conn, mode, context, user);
+    const front = readOutboundRequest(parsed, destination, conn, mode, context, user, true);
     const created = requests.create(front, this.#body, this);
     this.#request = created;
     this.#requestId = created.id;

@@ -74,6 +74,7 @@ export function readOutboundRequest(
   mode: ListenerMode,
   context: ClientContext,
   user: ProxyUser | undefined,
+  isHttp2 = false,
 ): OutboundRequest {
   const deadlineLeftMs = head.isGrpc ? grpcTimeoutMs(headField("grpc-timeout")) : undefined;
   const entry = entryOf(mode, conn.serverName);
@@ -91,5 +92,6 @@ export function readOutboundRequest(
   front.entry = entry;
   front.user = user;
   front.connection = conn;
+  front.isHttp2 = isHttp2;
   return front;
 }

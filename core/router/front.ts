@@ -74,6 +74,8 @@ export interface OutboundRequest {
   readonly user?: ProxyUser | undefined;
   /** The client's connection, if further requests may follow on it. Only its identity counts. */
   readonly connection?: object | undefined;
+  /** The client speaks HTTP/2. */
+  readonly isHttp2?: boolean | undefined;
 }
 
 export const NOWHERE: Destination = { kind: "outside", host: "", port: 0 };
@@ -94,6 +96,7 @@ export function blankFront(): FrontRow {
     dataRules: undefined,
     user: undefined,
     connection: undefined,
+    isHttp2: false,
   };
 }
 
@@ -113,6 +116,7 @@ export function copyFront(from: OutboundRequest, to: FrontRow): void {
   to.remote = from.remote;
   to.deadlineLeftMs = from.deadlineLeftMs;
   to.entry = from.entry;
+  to.isHttp2 = from.isHttp2;
   to.isMirror = from.isMirror === true;
   to.dataRules = from.dataRules;
   to.user = from.user;

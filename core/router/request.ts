@@ -622,7 +622,9 @@ export class Request implements StreamEnd, CarrierWaiter {
     opening.port = registeredPort(target?.instance, destination.port);
     opening.extension = this.#routes.extensionFor(carrier, target?.instance, this.#front);
     if (user?.pod !== undefined && carrier.acceptsExtension) {
-      const pod = this.#owner.options.pods?.describe(user.pod, target?.instance) ?? "";
+      const { head, isHttp2 } = this.#front;
+      const protocol = head.kind === "tcp" ? "tcp" : isHttp2 === true ? "http2" : "http";
+      const pod = this.#owner.options.pods?.describe(user.pod, target?.instance, protocol) ?? "";
       opening.extension = withPod(opening.extension, pod);
     }
     opening.name = openingName(place, workloadOf(user), isLeaving ? remote : undefined);

@@ -26,7 +26,7 @@ export interface OpeningExtension {
   readonly pin: string;
   /** The Gateway whose client certificate an instance that speaks TLS is to get; mostly "". */
   readonly gateway: string;
-  /** Describes the calling pod, in a cluster that has NetworkPolicy objects; mostly "". */
+  /** Describes the calling pod to the agent of a pod that has a use for it; mostly "". */
   readonly pod: string;
 }
 

@@ -4,6 +4,9 @@ import type { LabelSelector, Labels } from "../documents/label-selector.ts";
 /** The tag by which an instance says that it is a pod of this cluster. */
 export const CLUSTER_TAG = "grapevine.dev/cluster";
 
+/** Of an instance that callers dial at its pod's own addresses. */
+export const ADDRESSES_TAG = "grapevine.dev/addresses";
+
 /** In each namespace, the service whose instances are the pods with guarded ports, for calls to their addresses. */
 export const POD_SERVICE = "grapevine-pods";
 
@@ -51,6 +54,10 @@ export interface LocalPod extends Required<Endpoint> {
   readonly instances: Readonly<Record<string, Readonly<Record<number, number>>>>;
   /** For its Services that have only one address family, by "NAMESPACE/NAME". */
   readonly families?: Readonly<Record<string, string>>;
+  /** The keys of those instances that callers dial at the pod's own addresses. */
+  readonly dialledDirectly?: readonly string[];
+  /** The path of its network namespace, if the agent may open sockets there. */
+  readonly networkPath?: string | undefined;
 }
 
 /** Plain data, because data threads get a copy. */

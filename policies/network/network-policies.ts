@@ -6,11 +6,13 @@
  */
 import { GrapevineError } from "../../core/errors.ts";
 import type { InboundPolicy, InboundRequest } from "../../core/inbound/inbound-policy.ts";
-import type { PodNetwork } from "../../core/router/pod-network.ts";
+import type { PodCall, PodNetwork, PodProtocol } from "../../core/router/pod-network.ts";
 import type { Routing } from "../../core/router/routing.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { InstanceView, MeshView } from "../../core/view.ts";
+import { describePod, readPod, withProtocol } from "./callers.ts";
 import {
+  ADDRESSES_TAG,
   CLUSTER_TAG,
   type Endpoint,
   type LocalPod,
@@ -22,7 +24,6 @@ import { type Denial, Evaluator } from "./evaluator.ts";
 /** A description travels with each attempt. */
 const DESCRIPTION_CHARS_MAX = 4_096;
 const VERDICTS_MAX = 10_000;
-const NAMESPACE_OF_CALLER = /^spiffe:\/\/[^/]+\/ns\/([^/]+)\/sa\//;
 
 export class NetworkPolicies implements InboundPolicy, PodNetwork {
   readonly #view: () => MeshView;
@@ -41,22 +42,52 @@ export class NetworkPolicies implements InboundPolicy, PodNetwork {
   }
 
   update(state: NetworkState): void {
-    const pods = state.policies.length === 0 ? [] : state.pods;
+    const { pods } = state;
     const instances = pods.flatMap((pod) =>
       Object.keys(pod.instances).map((key) => [key, pod] as const),
     );
     this.#state = state;
     this.#evaluator = new Evaluator(state);
     this.#pods = new Map(
-      pods.map((pod) => [pod.uid, { pod, description: describe(state.cluster, pod) }]),
+      pods.map((pod) => [pod.uid, { pod, description: describePod(state.cluster, pod) }]),
     );
     this.#byInstance = new Map(instances);
-    this.#services = new Set(instances.map(([key]) => key.slice(0, key.lastIndexOf("/"))));
+    const judged = state.policies.length === 0 ? [] : instances;
+    this.#services = new Set(judged.map(([key]) => key.slice(0, key.lastIndexOf("/"))));
     this.#verdicts.clear();
   }
 
-  describe(pod: string, to: InstanceView | undefined): string {
-    return this.#isPod(to) ? (this.#pods.get(pod)?.description ?? "") : "";
+  describe(uid: string, to: InstanceView | undefined, protocol: PodProtocol = "http"): string {
+    const isNeeded =
+      this.#state.policies.length > 0 ||
+      protocol === "tcp" ||
+      (protocol === "http2" && to?.protocol === "http") ||
+      to?.tags[ADDRESSES_TAG] !== undefined;
+    const known = isNeeded && this.#isPod(to) ? this.#pods.get(uid) : undefined;
+    if (known === undefined) return "";
+    const { pod, description } = known;
+    // Where policies need the labels, `refusal` has stopped such a call.
+    const isShort = description.length <= DESCRIPTION_CHARS_MAX;
+    const text = isShort ? description : describePod(this.#state.cluster, { ...pod, labels: {} });
+    return withProtocol(text, protocol);
+  }
+
+  /**
+   * From where to dial the pod at `host` so that it sees its caller. Undefined for requests through a
+   * Service, whose connections all callers share.
+   */
+  originOf(
+    { instance, isTunnel, caller, description }: PodCall,
+    host: string,
+  ): { path: string; address: string } | undefined {
+    const key = `${instance.service}/${instance.id}`;
+    const { networkPath: path, dialledDirectly } = this.#byInstance.get(key) ?? {};
+    if (path === undefined || !(isTunnel || dialledDirectly?.includes(key))) return undefined;
+    const { addresses = [] } = readPod(this.#state.cluster, caller, description) ?? {};
+    const address = addresses.find(
+      (each) => each !== "" && each.includes(":") === host.includes(":"),
+    );
+    return address === undefined ? undefined : { path, address };
   }
 
   refusal(uid: string, to: InstanceView | undefined, port: number): GrapevineError | undefined {
@@ -88,13 +119,12 @@ export class NetworkPolicies implements InboundPolicy, PodNetwork {
   check(request: InboundRequest): GrapevineError | undefined {
     const { service, instance, port, peer, caller, pod: description = "" } = request;
     const key = `${service}/${instance}`;
-    const to = this.#byInstance.get(key);
+    const to = this.#state.policies.length === 0 ? undefined : this.#byInstance.get(key);
     if (to === undefined) return undefined;
     const link = this.#view().members.get(peer)?.link;
     return this.#remember(`${key} ${port} ${link} ${caller} ${description}`, () => {
-      const pod = this.#podOf(caller, description);
-      const isItself =
-        peer === this.#view().self && description === this.#pods.get(to.uid)?.description;
+      const pod = readPod(this.#state.cluster, caller, description);
+      const isItself = peer === this.#view().self && pod?.uid === to.uid;
       if (isItself) return undefined;
       const from = pod ?? { addresses: this.#addressesOf(peer) };
       const family = to.families?.[service];
@@ -118,15 +148,6 @@ export class NetworkPolicies implements InboundPolicy, PodNetwork {
     return instance !== undefined && instance.tags[CLUSTER_TAG] === this.#state.cluster;
   }
 
-  /** The namespace comes from the caller's identity, which the certificate of its agent limits. */
-  #podOf(caller: string, description: string): Endpoint | undefined {
-    const [, namespace] = NAMESPACE_OF_CALLER.exec(caller) ?? [];
-    const [cluster, addresses = "", labels = ""] = description.split(";");
-    if (namespace === undefined || cluster !== this.#state.cluster) return undefined;
-    const pairs = labels === "" ? [] : labels.split(",").map((pair) => pair.split("="));
-    return { namespace, addresses: addresses.split(","), labels: Object.fromEntries(pairs) };
-  }
-
   #addressesOf(agent: NodeId): readonly string[] {
     const [, host] = /^\[?(.+?)\]?:\d+$/.exec(this.#view().members.get(agent)?.link ?? "") ?? [];
     return host === undefined ? [] : [host];
@@ -141,12 +162,6 @@ export class NetworkPolicies implements InboundPolicy, PodNetwork {
     }
     return verdict === null ? undefined : denied(verdict);
   }
-}
-
-/** "CLUSTER;ADDRESS,ADDRESS;KEY=VALUE,KEY=VALUE;UID". Kubernetes allows none of the separators in a label. */
-function describe(cluster: string, { addresses, labels, uid }: LocalPod): string {
-  const pairs = Object.entries(labels).map(([key, value]) => `${key}=${value}`);
-  return `${cluster};${addresses.join()};${pairs.join()};${uid}`;
 }
 
 /** A block of the other family would not match the connection that the call stands for. */

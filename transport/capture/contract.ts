@@ -11,6 +11,8 @@ export const FIRST_DNS_PORT = 15_054;
 export const RESOLVERS_MAX = 4;
 /** Marks the queries that the agent forwards, which must not return to it. */
 export const FORWARDING_MARK = 0x3a9;
+/** Marks the connections that the agent makes from a caller's address, and numbers their routing table. */
+export const CALLER_MARK = 0x3aa;
 /** Names resolve to these addresses. Even without the rules, a call to one never leaves its namespace. */
 export const NAMES_BLOCK = "127.78.0.0/16";
 /** The same for namespaces that have only IPv6: the last 32 bits are the IPv4 address. */
@@ -69,8 +71,12 @@ export interface EngineState {
 }
 
 export type ParentRequest =
-  /** For all later loads. */
-  | { readonly kind: "targets"; readonly targets: readonly HostPort[] }
+  /** For all later loads. Calls to `refused` ones are reset instead of captured. */
+  | {
+      readonly kind: "targets";
+      readonly targets: readonly HostPort[];
+      readonly refused?: readonly HostPort[];
+    }
   /** `verify`: looks whether another program has removed or replaced the rules. */
   | {
       readonly kind: "load";
@@ -100,6 +106,8 @@ export type ParentRequest =
       readonly isTcp: boolean;
       readonly isIPv6: boolean;
     }
+  /** Yields a TCP socket that is bound to the address of another pod, and reaches only this namespace. */
+  | { readonly kind: "caller"; readonly path: string; readonly address: string }
   | { readonly kind: "addresses"; readonly path: string }
   /** Those at `known` paths are listed without addresses and cgroups. */
   | { readonly kind: "survey"; readonly folder: string; readonly known?: readonly string[] };

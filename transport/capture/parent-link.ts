@@ -13,6 +13,7 @@ interface Yields {
   listen: number[];
   resolver: number[];
   forwarder: number[];
+  caller: number[];
   addresses: string[];
   survey: NetworkNamespace[];
 }
@@ -22,6 +23,8 @@ type Yield<Kind> = Kind extends keyof Yields ? Yields[Kind] : undefined;
 export class ParentLink extends EventEmitter<{ engine: [] }> {
   /** Undefined until the parent has first asked the engine. */
   engine: EngineState | undefined;
+  /** Why the last socket for a caller's address could not be made; "" if it could. */
+  callerProblem = "";
   readonly #channel: number;
   readonly #pending = new Map<number, PromiseWithResolvers<unknown>>();
   #lastId = 0;
@@ -53,6 +56,20 @@ export class ParentLink extends EventEmitter<{ engine: [] }> {
     // A failure to send is followed by "disconnect".
     process.send?.({ ...request, id: this.#lastId }, () => {});
     return pending.promise as Promise<Yield<Request["kind"]>>;
+  }
+
+  /** Undefined if it fails: a call from the node's address is better than none. */
+  async openCallerSocket(origin: { path: string; address: string }): Promise<number | undefined> {
+    try {
+      const [descriptor] = await this.ask({ kind: "caller", ...origin });
+      this.callerProblem = "";
+      return descriptor;
+    } catch (error) {
+      // A pod that has just ended is no problem.
+      const { message } = error as Error;
+      if (!/ENOENT|not a namespace/.test(message)) this.callerProblem = message;
+      return undefined;
+    }
   }
 
   #onMessage(message: ToAgent): void {
@@ -90,4 +107,12 @@ export function parentLink(): ParentLink | undefined {
     process.env["LISTEN_PID"] = String(process.pid);
   link = new ParentLink(Number(channel));
   return link;
+}
+
+/** For the main thread. */
+export async function openCallerSocket(origin: {
+  path: string;
+  address: string;
+}): Promise<number | undefined> {
+  return await parentLink()?.openCallerSocket(origin);
 }

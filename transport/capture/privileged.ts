@@ -1,5 +1,6 @@
 /** Everything that capture needs privileges for: entering namespaces, their sockets and their rules. */
 import { closeSync } from "node:fs";
+import { CallerSockets } from "./caller-sockets.ts";
 import { forgetConnections } from "./conntrack.ts";
 import {
   CAPTURE_PORT,
@@ -18,7 +19,7 @@ import {
   within,
 } from "./namespaces.ts";
 import { NftablesSession } from "./nftables.ts";
-import { captureTable, endSets, guardTable, ownedDnsTable, TABLES } from "./rules.ts";
+import { captureTable, guardTable, ownedDnsTable, TABLES, targetSets } from "./rules.ts";
 import { bindLoopback, createForwardingSocket, type SocketKind } from "./sockets.ts";
 
 /** What the agent may ask for: this host's namespace, those that `adopt` was given, or any. */
@@ -39,7 +40,8 @@ export class Privileged {
   readonly #scope: Scope;
   /** By path. */
   readonly #entered = new Map<string, Entered>();
-  #targets = endSets([]);
+  #targets = targetSets([]);
+  readonly #callerSockets = new CallerSockets();
   #guard: LoadedTable | undefined;
   #hostDns: { readonly session: NftablesSession; readonly text: string } | undefined;
 
@@ -71,7 +73,7 @@ export class Privileged {
   handle(request: ParentRequest): Outcome {
     switch (request.kind) {
       case "targets":
-        this.#targets = endSets(request.targets);
+        this.#targets = targetSets(request.targets, request.refused);
         return {};
       case "load":
         this.#load(request.path, request.rules, request.verify);
@@ -85,6 +87,9 @@ export class Privileged {
         if (request.addresses.length === 0 && !request.closed?.length) this.#guard.remove();
         else this.#guard.load(guardTable(request.addresses, request.closed), true);
         return {};
+      case "caller":
+        this.#permit(this.#scope === "node", "calling from another address");
+        return { descriptors: [this.#callerSockets.open(request.path, request.address)] };
       case "survey":
         this.#permit(this.#scope === "node", "listing namespaces");
         return { value: surveyNamespaces(request.folder, new Set(request.known)) };

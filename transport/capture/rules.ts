@@ -2,6 +2,7 @@
 import { isIP, isIPv6 } from "node:net";
 import type { HostPort } from "../addresses.ts";
 import {
+  CALLER_MARK,
   CAPTURE_PORT,
   type ClosedAddress,
   FIRST_DNS_PORT,
@@ -12,7 +13,12 @@ import {
   RESOLVERS_MAX,
 } from "./contract.ts";
 
-export const TABLES = { capture: "grapevine", dns: "grapevine_dns", guard: "grapevine_guard" };
+export const TABLES = {
+  capture: "grapevine",
+  dns: "grapevine_dns",
+  guard: "grapevine_guard",
+  callers: "grapevine_callers",
+};
 
 /** Elements by the name of their set. */
 export type Sets = Readonly<Record<string, ReadonlySet<string>>>;
@@ -32,6 +38,8 @@ const SET_TYPES: Readonly<Record<string, string>> = {
   open: "inet_service",
   open4: "ipv4_addr . inet_service",
   open6: "ipv6_addr . inet_service",
+  refused4: "ipv4_addr . inet_service",
+  refused6: "ipv6_addr . inet_service",
   closed4: "ipv4_addr",
   closed6: "ipv6_addr",
 };
@@ -55,12 +63,21 @@ export function endSets(ends: readonly HostPort[]): Record<"ends4" | "ends6", Re
   return { ends4: new Set(of(false)), ends6: new Set(of(true)) };
 }
 
+export function targetSets(targets: readonly HostPort[], refused: readonly HostPort[] = []): Sets {
+  const { ends4: refused4, ends6: refused6 } = endSets(refused);
+  return { ...endSets(targets), refused4, refused6 };
+}
+
 /** `holdsQueries`: DNS is redirected by this table, so it waits, too, while the agent is away. */
 export function captureTable(rules: NamespaceRules, targets: Sets, holdsQueries: boolean): Table {
   const { isCapturing, guardedPorts, openPorts, hostAddresses, resolvers } = rules;
   const hasNames = isCapturing && resolvers.length > 0;
   const redirect = (match: string) => `${SYN} ${match} redirect to :${CAPTURE_PORT}`;
   const chains = [
+    chain("refusing", "type filter hook output priority -120", [
+      `${SYN} ip daddr . tcp dport @refused4 reject with tcp reset`,
+      `${SYN} ip6 daddr . tcp dport @refused6 reject with tcp reset`,
+    ]),
     chain("output", REDIRECTING, [
       // A pod that dials its own address has never left itself.
       redirect("oif != lo ip daddr . tcp dport @ends4"),
@@ -81,7 +98,8 @@ export function captureTable(rules: NamespaceRules, targets: Sets, holdsQueries:
   ];
   const hosts = hostAddresses.map(addressText);
   const sets = {
-    ...(isCapturing ? targets : endSets([])),
+    ...targetSets([]),
+    ...(isCapturing ? targets : {}),
     host4: new Set(hosts.filter((each) => !isIPv6(each))),
     host6: new Set(hosts.filter((each) => isIPv6(each))),
     guarded: new Set(guardedPorts.map(portText)),
@@ -119,6 +137,15 @@ export function guardTable(
     closed6: new Set(hosts.filter((each) => isIPv6(each))),
   };
   return { name: TABLES.guard, chains, sets };
+}
+
+/** Gives the replies to a caller's address the mark that routes them to the agent's socket. */
+export function callerTable(): string {
+  const marking = chain("output", "type route hook output priority -150", [
+    `meta mark ${CALLER_MARK} ct mark set ${CALLER_MARK}`,
+    `ct mark ${CALLER_MARK} meta mark set ${CALLER_MARK}`,
+  ]);
+  return `${removal(TABLES.callers)}table inet ${TABLES.callers} {\n${marking}}\n`;
 }
 
 /** Succeeds whether or not the table exists. */

@@ -8,7 +8,7 @@ import { addressOf, fixedBytes, systemCall } from "./libc.ts";
 
 const [AF_INET, AF_INET6] = [2, 10];
 const [SOCK_STREAM, SOCK_DGRAM, SOCK_NONBLOCK, SOCK_CLOEXEC] = [1, 2, 0x800, 0x8_0000];
-const [SOL_IP, IP_FREEBIND] = [0, 15];
+const [SOL_IP, IP_FREEBIND, IP_TRANSPARENT, IP_BIND_ADDRESS_NO_PORT] = [0, 15, 19, 24];
 const [SOL_SOCKET, SO_REUSEADDR, SO_REUSEPORT, SO_MARK, SO_ATTACH_REUSEPORT_CBPF] = [
   1, 2, 15, 36, 51,
 ];
@@ -18,6 +18,7 @@ const BACKLOG = 511;
 const socket = systemCall("socket");
 const bind = systemCall("bind");
 const listen = systemCall("listen");
+const parseAddress = systemCall("inet_pton");
 const setOption = systemCall("setsockopt");
 
 export interface SocketKind {
@@ -41,6 +42,23 @@ export function bindLoopback(kind: SocketKind, port: number): number {
     bind(descriptor, address, address.length);
     if (kind.isTcp) listen(descriptor, BACKLOG);
     preferSecond(descriptor);
+  });
+}
+
+/** A TCP socket with an address that the namespace does not have. Its port is chosen when it connects. */
+export function bindForeign(host: string, mark: number): number {
+  const isIPv6 = host.includes(":");
+  return create({ isTcp: true, isIPv6 }, (descriptor) => {
+    setNumber(descriptor, SOL_IP, IP_TRANSPARENT, 1);
+    setNumber(descriptor, SOL_IP, IP_BIND_ADDRESS_NO_PORT, 1);
+    setNumber(descriptor, SOL_SOCKET, SO_MARK, mark);
+    const family = isIPv6 ? AF_INET6 : AF_INET;
+    const address = fixedBytes(isIPv6 ? 28 : 16);
+    const text = fixedBytes(host.length + 1);
+    text.write(host);
+    address.writeUInt16LE(family, 0);
+    parseAddress(family, text, address.subarray(isIPv6 ? 8 : 4));
+    bind(descriptor, address, address.length);
   });
 }
 

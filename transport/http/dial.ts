@@ -15,6 +15,12 @@ import { type Addresses, lookupHost } from "../dns/host-lookup.ts";
 import { raceAddresses } from "./address-race.ts";
 import { connectSecurely } from "./client-tls.ts";
 
+/** The address of a calling pod, and the network namespace of the pod that it calls. */
+export interface CallerOrigin {
+  readonly path: string;
+  readonly address: string;
+}
+
 export type UpstreamTarget =
   | {
       readonly host: string;
@@ -24,6 +30,8 @@ export type UpstreamTarget =
        * instances, for which 127.0.0.1 also stands for ::1.
        */
       readonly isForRemote?: boolean;
+      /** Set if the server is to see this address instead of the agent's. */
+      readonly origin?: CallerOrigin;
       readonly tls?: ExternalTls;
     }
   | {
@@ -47,6 +55,7 @@ export function targetKey(target: UpstreamTarget): string {
   const how = target.tls === undefined ? "" : ` with TLS of ${target.tls.id}`;
   if ("unix" in target)
     return name + (target.within === undefined ? "" : ` in ${target.within}`) + how;
+  if (target.origin !== undefined) return `${name} from ${target.origin.address}${how}`;
   if (target.isForRemote === undefined) return name + how;
   return `${name} for ${target.isForRemote ? "remote" : "local"} clients${how}`;
 }
@@ -55,6 +64,8 @@ export function targetKey(target: UpstreamTarget): string {
 export interface Network {
   lookup(host: string): Promise<Addresses>;
   connect(options: TcpOptions, tls: ExternalTls | undefined): net.Socket;
+  /** Resolves with a bound socket, or without one if the agent's own address must do. */
+  readonly openCallerSocket?: ((origin: CallerOrigin) => Promise<number | undefined>) | undefined;
 }
 
 type TcpOptions = net.SocketConstructorOpts & net.TcpNetConnectOpts;
@@ -79,6 +90,7 @@ export function dial(
   }
   const { host, port, isForRemote } = target;
   const place = { ...options, host, port };
+  if (target.origin !== undefined) return dialFrom(target.origin, place, tls, network);
   if (host === IPV4_LOOPBACK && isForRemote === undefined) return dialInstance(place, tls, network);
   if (net.isIP(host) === 0) return dialName(place, tls, network, isForRemote === true);
   if (isForRemote === true && isOfThisHost(host)) return failing(ownHost(host));
@@ -110,6 +122,26 @@ function dialName(
       .catch((error) => socket.destroy(error));
   };
   const socket = network.connect({ ...place, lookup }, tls);
+  return socket;
+}
+
+/** A socket has no descriptor while it waits for its lookup, so it can be given one then. */
+function dialFrom(
+  origin: CallerOrigin,
+  place: TcpOptions & { readonly host: string },
+  tls: ExternalTls | undefined,
+  network: Network,
+): net.Socket {
+  const lookup: net.LookupFunction = async (_host, _options, done) => {
+    const descriptor = await network.openCallerSocket?.(origin);
+    const { _handle: handle } = socket as unknown as { _handle?: { open(fd: number): number } };
+    const isTaken =
+      descriptor === undefined || (!socket.destroyed && handle?.open(descriptor) === 0);
+    if (!isTaken) new net.Socket({ fd: descriptor, readable: false }).destroy();
+    done(null, place.host, net.isIP(place.host));
+  };
+  const options = { ...place, host: "pod.invalid", autoSelectFamily: false, lookup };
+  const socket = network.connect(options, tls);
   return socket;
 }
 

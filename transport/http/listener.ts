@@ -107,12 +107,16 @@ export interface TcpListenerOptions extends ListenerOptions {
 export interface CapturedCall {
   readonly mode: FixedMode;
   readonly isHttp: boolean;
+  /** The address that was dialled leads there no more. */
+  readonly isOver?: boolean;
 }
 
 export interface CaptureListenerOptions extends ListenerOptions {
   readonly user: ProxyUser | undefined;
   /** What the client has dialled; undefined resets the connection. */
   readonly callOf: (socket: AcceptedSocket) => CapturedCall | undefined;
+  /** Takes a callback for when calls are over, for as long as the listener has connections. */
+  readonly watchers?: Set<() => void>;
 }
 
 export interface TlsListenerOptions extends ListenerOptions {
@@ -175,8 +179,17 @@ export function createTcpListener(options: TcpListenerOptions): Promise<Replacea
 
 /** For connections that the system has redirected. Rejects like createHttpListener. */
 export function createCaptureListener(options: CaptureListenerOptions): Promise<Listener> {
-  const { requests, user, callOf } = options;
-  let shared: ClientContext | undefined;
+  const { requests, user, callOf, watchers } = options;
+  const contexts = new WeakMap<CapturedCall, ClientContext>();
+  const calls = new Map<ListenedConnection, CapturedCall>();
+  const closeEnded = () => {
+    for (const [client, { isOver }] of calls) if (isOver === true) client.drain();
+  };
+  const onClosed = (client: ListenedConnection) => {
+    calls.delete(client);
+    if (calls.size === 0) watchers?.delete(closeEnded);
+    server.forget(client);
+  };
   const server = new ListenerServer(options, false, (socket) => {
     const call = callOf(socket);
     if (call === undefined) {
@@ -184,15 +197,33 @@ export function createCaptureListener(options: CaptureListenerOptions): Promise<
       return;
     }
     const { mode, isHttp } = call;
-    shared ??= Object.assign(server.context(options, mode), { user });
-    const context: ClientContext = Object.assign(Object.create(shared), { mode });
+    const context =
+      contexts.get(call) ?? contextOf(call, server.context(options, mode), { user, onClosed });
+    contexts.set(call, context);
     const client = isHttp
       ? new Http1Downstream(requests, context)
       : new TcpDownstream(requests, context, mode);
     server.add(client);
+    calls.set(client, call);
+    watchers?.add(closeEnded);
     client.attach(acceptConn(socket, client));
   });
   return server.listen(options.host, options.port);
+}
+
+/** A connection whose call is over ends after its current request, so that its client dials again. */
+function contextOf(
+  call: CapturedCall,
+  shared: ClientContext,
+  own: Pick<ClientContext, "user" | "onClosed">,
+): ClientContext {
+  return Object.create(shared, {
+    mode: { value: call.mode },
+    user: { value: own.user },
+    onClosed: { value: own.onClosed },
+    isDraining: { get: () => call.isOver === true || shared.isDraining },
+    isRetiring: { get: () => call.isOver === true || shared.isRetiring },
+  });
 }
 
 /**

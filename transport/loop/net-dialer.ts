@@ -39,6 +39,7 @@ export function createNetDialer(network = SYSTEM_NETWORK): NetDialer {
   const followed: Network = {
     lookup: (host) => names.lookup(host),
     connect: (options, tls) => network.connect(options, tls),
+    openCallerSocket: network.openCallerSocket,
   };
   return {
     nameOf: targetName,

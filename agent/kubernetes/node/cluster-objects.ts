@@ -139,7 +139,7 @@ function trimPod(pod: Pod): Pod {
   return {
     metadata: { ...trimmed(pod), annotations },
     spec: {
-      ...pick(spec, "serviceAccountName", "hostNetwork", "readinessGates"),
+      ...pick(spec, "serviceAccountName", "hostNetwork", "runtimeClassName", "readinessGates"),
       containers: containers.map((container) => pick(container, "ports")),
     },
     status: {

@@ -1,7 +1,7 @@
 /** The pods of a node as instances of Services. Pure. */
 import type { ServiceProtocol } from "../../../core/types.ts";
 import { LAST_RESORT_TAG } from "../../../core/view.ts";
-import { CLUSTER_TAG, type LocalPod } from "../../../policies/network/contract.ts";
+import { ADDRESSES_TAG, CLUSTER_TAG, type LocalPod } from "../../../policies/network/contract.ts";
 import type { Registration } from "../../registrations/registration.ts";
 import {
   type ContainerPort,
@@ -12,8 +12,7 @@ import {
   servingContainersOf,
 } from "../objects.ts";
 
-/** Of a headless Service's instance: the pod's addresses, and "POD-PORT:SERVICE-PORT" for each port. */
-export const ADDRESSES_TAG = "grapevine.dev/addresses";
+/** Of a headless Service's instance: "POD-PORT:SERVICE-PORT" for each port. */
 export const PORTS_TAG = "grapevine.dev/ports";
 const VERSION_CHARS_MAX = 64;
 /** It leaves room in a DNS label for the suffixes. */
@@ -126,7 +125,9 @@ export function instancesOf(pod: Pod, service: Service, place: Place): Registrat
   const version = labels["app.kubernetes.io/version"] ?? labels["version"] ?? "";
   const byProtocol = Map.groupBy(portsOf(pod, service), ({ protocol }) => protocol);
   const isLastResort =
-    pod.metadata.deletionTimestamp !== undefined && service.spec.publishNotReadyAddresses !== true;
+    pod.metadata.deletionTimestamp !== undefined &&
+    service.spec.publishNotReadyAddresses !== true &&
+    !isHeadless(service);
   return [...byProtocol].map(([protocol, ports]) => {
     const tags: Record<string, string> = {
       [CLUSTER_TAG]: place.cluster,
@@ -165,8 +166,9 @@ function idOf({ metadata: { name, uid = "" } }: Pod, slot: number): string {
 /** What NetworkPolicy needs to know of a pod. */
 export function localPodOf(pod: Pod, instances: readonly Registration[]): LocalPod {
   const { uid = "", name, namespace = "", labels = {} } = pod.metadata;
+  const keyOf = (each: Registration) => `${each.namespace}/${each.name}/${each.id}`;
   const portMaps = instances.map((each) => [
-    `${each.namespace}/${each.name}/${each.id}`,
+    keyOf(each),
     Object.fromEntries(
       each.ports.flatMap(({ servicePort, target }) =>
         "port" in target ? [[servicePort, target.port]] : [],
@@ -181,5 +183,6 @@ export function localPodOf(pod: Pod, instances: readonly Registration[]): LocalP
     addresses: addressesOf(pod),
     namedPorts: namedPortsOf(pod),
     instances: Object.fromEntries(portMaps),
+    dialledDirectly: instances.filter(({ tags }) => ADDRESSES_TAG in tags).map(keyOf),
   };
 }

@@ -30,6 +30,7 @@ import {
 import {
   addressesOf,
   instancesOf,
+  isHeadless,
   isServing,
   localPodOf,
   type Place,
@@ -131,15 +132,22 @@ export class NodeModel {
 
   #offer(members: readonly Member[], { objects, isStale, mayOffer }: Inputs) {
     const instances: Registration[] = [];
+    const paths = new Map([...this.#placement].map(([path, uid]) => [uid, path]));
     const pods = members.map(({ pod, services, isFound }) => {
       const all = services.flatMap((service) => {
         const own = instancesOf(pod, service, this.#place);
         // Another pod may have the address of one that is gone.
         const isThere = isFound || !isStale;
-        if (isThere && isServing(pod, service) && mayOffer(keyOf(service))) instances.push(...own);
+        if (!isThere || !mayOffer(keyOf(service))) return own;
+        if (isServing(pod, service)) instances.push(...own);
+        // Its name leads to it no more, but its address does. Without weight, only that reaches it.
+        else if (isHeadless(service)) instances.push(...own.map(withoutWeight));
         return own;
       });
-      return { ...localPodOf(pod, all), families: familiesOf(services) };
+      // A sandboxed pod listens in a kernel of its own.
+      const isEntered = !isOptedOut(pod) && pod.spec.runtimeClassName === undefined;
+      const networkPath = isEntered ? paths.get(pod.metadata.uid ?? "") : undefined;
+      return { ...localPodOf(pod, all), families: familiesOf(services), networkPath };
     });
     const labels = objects.namespaces.map(({ metadata }) => [metadata.name, metadata.labels ?? {}]);
     const network: NetworkState = {
@@ -215,6 +223,10 @@ function wantedOf(path: string, member: Member): WantedNamespace | undefined {
   const workload = isOptedOut(pod) ? undefined : workloadOf(pod);
   if (workload !== undefined) return { ...guarded, caller: { workload, pod: pod.metadata.uid } };
   return isGuarding(member) ? { ...guarded, caller: undefined, isExcluded: true } : undefined;
+}
+
+function withoutWeight(instance: Registration): Registration {
+  return { ...instance, weight: 0 };
 }
 
 function strictest(guards: readonly Guard[]): Guard {

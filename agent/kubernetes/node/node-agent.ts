@@ -38,7 +38,8 @@ export interface NodeAgentOptions {
   readonly files: NodeFiles;
   /** Changes with each start of the node. */
   readonly bootId: string;
-  readonly capture: Pick<Capture, "set" | "survey" | "states">;
+  readonly capture: Pick<Capture, "set" | "survey" | "states"> &
+    Partial<Pick<Capture, "callerProblem">>;
   readonly rights: {
     require(rights: PodRights): void;
     mayCall(workload: string): boolean;
@@ -247,6 +248,12 @@ export class NodeAgent {
       const title = "Agents cannot watch the API server";
       const reason = `Calls go on, but changes of pods and Services are not noticed. On ${place.node}: ${objects.problem}.`;
       troubles.push(platformTrouble(title, reason, "Check the cluster's control plane"));
+    }
+    const { callerProblem = "" } = this.#options.capture;
+    if (callerProblem !== "") {
+      const title = `Pods on ${place.node} see the node's address instead of their callers'`;
+      const remedy = `On ${place.node}: check that the kernel has policy routing and nftables`;
+      troubles.push(platformTrouble(title, `${callerProblem}.`, remedy));
     }
     if (files.problem !== "") {
       const title = `The agent of ${place.node} cannot store the cluster's objects`;

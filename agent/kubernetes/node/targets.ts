@@ -3,10 +3,10 @@ import { isIP } from "node:net";
 import { haveSameItems } from "../../../core/collections/reuse.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import type { InstanceView, MeshView, ServiceView } from "../../../core/view.ts";
-import { CLUSTER_TAG, POD_SERVICE } from "../../../policies/network/contract.ts";
+import { ADDRESSES_TAG, CLUSTER_TAG, POD_SERVICE } from "../../../policies/network/contract.ts";
 import { type CaptureTarget, isSameTarget } from "../../listeners/captured-targets.ts";
 import { keyOf, type Namespace, type Service } from "../objects.ts";
-import { ADDRESSES_TAG, isHeadless, PORTS_TAG, protocolOf, tcpPortsOf } from "./instances.ts";
+import { isHeadless, PORTS_TAG, protocolOf, tcpPortsOf } from "./instances.ts";
 import type { RouteProtocols } from "./route-protocols.ts";
 
 /** Whether calls are HTTP, by "NAMESPACE/NAME:PORT". Further entries, with the suffixes below, say why a port is captured. */
@@ -63,7 +63,10 @@ function adopt(
     if (isServedAsHttp === undefined) entries.push([name + ONLY_ROUTED, true]);
     const isHttp = isServedAsHttp === true || protocolOf(each) !== "tcp";
     entries.push([name, isHttp]);
-    for (const address of addresses) targets.push({ address, port, service: key, isHttp });
+    // Bytes have no way to say that nobody serves them, so the connection must not open.
+    const refusal = !isHttp && offered === undefined && !isRouted ? { isRefused: true } : {};
+    for (const address of addresses)
+      targets.push({ address, port, service: key, isHttp, ...refusal });
   }
   return { entries, targets };
 }

@@ -1,7 +1,9 @@
 import { expect, it } from "vitest";
 import { CapturedTargets, type CaptureTarget } from "../../../agent/listeners/captured-targets.ts";
+import { destinationOf } from "../../../core/outbound/destination.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import type { MeshView } from "../../../core/view.ts";
+import type { CapturedCall } from "../../../transport/http/listener.ts";
 
 function target(address: string, name: string): CaptureTarget {
   return { address, port: 80, service: `shop/${name}` as ServiceKey, isHttp: true };
@@ -18,4 +20,20 @@ it("adds, changes and forgets targets, and leaves the others as they are", () =>
   expect(
     ["fd00::1", "10.0.0.2", "10.0.0.3", "10.0.0.4"].map((host) => find(host)?.mode.service),
   ).toEqual(["shop/stays", "shop/new", undefined, "shop/comes"]);
+});
+
+it("lets open connections follow their address, and tells them when it leads nowhere", () => {
+  const known = new CapturedTargets();
+  const learn = (...targets: CaptureTarget[]) => known.learn({ kind: "captureTargets", targets });
+  const pod = (instance: string) => ({ ...target("10.0.0.2", "db"), instance });
+  learn(pod("db-0a"));
+  const call = known.find({ host: "10.0.0.2", port: 80 }, {} as MeshView, false) as CapturedCall;
+  const seen: unknown[] = [];
+  known.watchers.add(() => seen.push(call.isOver ? "over" : "open"));
+  const request = () => seen.push(Reflect.get(destinationOf({} as never, call.mode), "instance"));
+  request();
+  learn(pod("db-0b"));
+  request();
+  learn();
+  expect(seen).toEqual(["db-0a", "db-0b", "over"]);
 });

@@ -175,3 +175,30 @@ it.each(["", "shop/edge"])("describes the pod beside the other fields of an open
     pod: "east;;",
   });
 });
+
+it("gives a server its caller's address for bytes and direct calls, if a pod of the cluster calls", () => {
+  const network = new NetworkPolicies(
+    () => ({}) as never,
+    () => NO_ROUTES,
+  );
+  const instances = { "default/web/a": { 80: 8080 }, "default/db/a": { 80: 8080 } };
+  const server = { ...podOf("web-1", {}, instances), dialledDirectly: ["default/db/a"] };
+  const pods = [podOf("front", {}), { ...server, networkPath: "/run/netns/web" }];
+  network.update({ cluster: "east", policies: [], namespaces: {}, pods });
+  const to = { protocol: "http", tags: { [CLUSTER_TAG]: "east" } } as never;
+  const description = network.describe("front", to, "tcp");
+  const addressOf = (service: string, more: object, host = "10.244.1.1") => {
+    const caller = "spiffe://example.org/ns/default/sa/front";
+    const call = { instance: { service, id: "a" } as never, isTunnel: true, caller, description };
+    return network.originOf({ ...call, ...more }, host)?.address;
+  };
+  expect(network.describe("front", to, "http")).toBe("");
+  expect([
+    addressOf(WEB, {}),
+    addressOf(WEB, {}, "fd00::1"),
+    addressOf("default/db", { isTunnel: false }),
+    addressOf(WEB, { isTunnel: false }),
+    addressOf(WEB, { caller: "spiffe://example.org/node/h1" }),
+    addressOf(WEB, { description: description.replace("east", "west") }),
+  ]).toEqual(["10.244.0.9", "fd00::9", "10.244.0.9", undefined, undefined, undefined]);
+});

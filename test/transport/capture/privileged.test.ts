@@ -14,6 +14,7 @@ describe("the privileged parent", () => {
     { kind: "forwarder", path, isTcp: true, isIPv6: false },
     { kind: "survey", folder: "/nonexistent" },
     { kind: "guard", addresses: [] },
+    { kind: "caller", path, address: "10.244.0.9" },
   ];
 
   it.each(requests)("refuses $kind beyond what it was started for", (request) => {
@@ -21,6 +22,14 @@ describe("the privileged parent", () => {
       expect(() => new Privileged(scope).handle(request)).toThrow("is not permitted");
     }
   });
+
+  it.each(["127.0.0.1", "::1", "::ffff:127.0.0.1", "0.0.0.0", "fe80::1", "web"])(
+    "lets no call come from %s",
+    (address) => {
+      const request = { kind: "caller", path, address } as const;
+      expect(() => new Privileged("node").handle(request)).toThrow("is not the address of a pod");
+    },
+  );
 
   it("lets nothing but addresses and ports into rules", () => {
     const text = "1 }\nflush ruleset";

@@ -120,7 +120,7 @@ describe("instances", () => {
     expect([{}, { publishNotReadyAddresses: true }, { clusterIP: "None" }].map(offered)).toEqual([
       [[0, "terminating"]],
       [[1, undefined]],
-      [],
+      [[0, undefined]],
     ]);
   });
 
