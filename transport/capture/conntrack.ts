@@ -5,7 +5,7 @@
 import { closeSync, readFileSync } from "node:fs";
 import { fixedBytes, systemCall } from "./libc.ts";
 import { unlessGone } from "./namespaces.ts";
-import { runNftables } from "./nftables.ts";
+import { listTables } from "./nftables-netlink.ts";
 
 const [AF_NETLINK, SOCK_RAW, SOCK_CLOEXEC, NETLINK_NETFILTER] = [16, 3, 0x8_0000, 12];
 /** NFNL_SUBSYS_CTNETLINK and IPCTNL_MSG_CT_DELETE. Without attributes, it means all entries. */
@@ -21,7 +21,7 @@ export function forgetConnections(): void {
   const legacy = ["ip", "ip6"].map((family) =>
     unlessGone(() => readFileSync(`/proc/thread-self/net/${family}_tables_names`, "utf8")),
   );
-  if (legacy.some(Boolean) || runNftables("list tables").trim() !== "") return;
+  if (legacy.some(Boolean) || listTables().length > 0) return;
   const message = fixedBytes(MESSAGE_BYTES);
   message.writeUInt32LE(MESSAGE_BYTES, 0);
   message.writeUInt16LE(DELETE_ENTRIES, 4);

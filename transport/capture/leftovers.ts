@@ -3,8 +3,8 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { CAPTURE_PORT } from "./contract.ts";
 import { isNamespace, processesByNamespace, unlessGone, withinPath } from "./namespaces.ts";
-import { runNftables } from "./nftables.ts";
-import { removal, TABLES } from "./rules.ts";
+import { deleteTable, listTables } from "./nftables-netlink.ts";
+import { TABLES } from "./rules.ts";
 
 export interface Leftover {
   readonly path: string;
@@ -31,10 +31,10 @@ export function clearLeftovers(folders: readonly string[]): Leftover[] {
 }
 
 function clearHere(path: string): Leftover | undefined {
-  const listed = runNftables("list tables inet");
-  const found = [TABLES.capture, TABLES.guard].filter((name) => listed.includes(`inet ${name}\n`));
+  const listed = listTables();
+  const found = [TABLES.capture, TABLES.guard].filter((name) => listed.includes(`inet ${name}`));
   if (found.length === 0) return undefined;
   const isInUse = readFileSync("/proc/thread-self/net/tcp", "utf8").includes(LISTENER);
-  if (!isInUse) runNftables(found.map(removal).join(""));
+  if (!isInUse) for (const name of found) deleteTable(name);
   return { path, isInUse };
 }

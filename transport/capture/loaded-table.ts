@@ -1,8 +1,10 @@
 /** One table in one namespace. After the first load, only differences are sent. */
 import { randomInt } from "node:crypto";
+import { LibraryCrash } from "./foreign-sets.ts";
 import { within } from "./namespaces.ts";
-import { NftablesSession, runNftables } from "./nftables.ts";
-import { removal, type Table, tableChanges, wholeTable } from "./rules.ts";
+import { canRun, NftablesSession, runNftables } from "./nftables.ts";
+import { deleteTable } from "./nftables-netlink.ts";
+import { type Table, tableChanges, wholeTable } from "./rules.ts";
 
 export class LoadedTable {
   readonly #namespace: number;
@@ -21,7 +23,7 @@ export class LoadedTable {
     const changes = known && tableChanges(known, table, this.#stamp);
     this.#loaded = undefined;
     if (changes === undefined || (changes !== "" && !this.#change(changes))) {
-      this.#run(wholeTable(table, this.#stamp));
+      this.#replace(wholeTable(table, this.#stamp));
     }
     this.#loaded = table;
   }
@@ -29,15 +31,24 @@ export class LoadedTable {
   /** Returns whether it was there. */
   remove(): boolean {
     this.#loaded = undefined;
+    return within(this.#namespace, () => deleteTable(this.#name));
+  }
+
+  #replace(commands: string): void {
     try {
-      // Listing the tables of a node would read all chains of kube-proxy.
-      this.#run(`list set inet ${this.#name} stamp`);
+      this.#run(commands);
     } catch (error) {
-      if ((error as Error).message.includes("No such file or directory")) return false;
-      throw error;
+      // A newer nft has written this very table, for example when it restored a saved ruleset.
+      if (!(error instanceof LibraryCrash) || !this.#canLoadAfresh(commands)) throw error;
+      this.remove();
+      this.#run(commands);
     }
-    this.#run(removal(this.#name));
-    return true;
+  }
+
+  /** Unless the table itself is at fault, it must stay: it may guard ports. */
+  #canLoadAfresh(commands: string): boolean {
+    const elsewhere = commands.replaceAll(`inet ${this.#name}`, "inet grapevine_trial");
+    return within(this.#namespace, () => canRun(elsewhere));
   }
 
   #isPresent(): boolean {

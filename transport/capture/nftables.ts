@@ -3,6 +3,7 @@
  * than the changes themselves.
  */
 import { loadKoffi } from "../koffi.ts";
+import { safeCommands } from "./foreign-sets.ts";
 
 const LIBRARY = "libnftables.so.1";
 /** A message repeats the line that is at fault, which may list thousands of addresses. */
@@ -46,9 +47,9 @@ export class NftablesSession {
     this.#library.bufferErrors(this.#context);
   }
 
-  /** One transaction. Returns what the commands print. */
+  /** One transaction, on one table that it leaves in place. The thread must be in the namespace. Returns what is printed. */
   run(commands: string): string {
-    const status = this.#library.run(this.#context, commands);
+    const status = this.#library.run(this.#context, safeCommands(commands, LIBRARY));
     const output = this.#library.output(this.#context);
     const errors = this.#library.errors(this.#context);
     if (status === 0) return output;
@@ -81,5 +82,15 @@ export function runNftables(commands: string): string {
     return session.run(commands);
   } finally {
     session.close();
+  }
+}
+
+/** Whether the library would survive the commands. They are not run. */
+export function canRun(commands: string): boolean {
+  try {
+    safeCommands(commands, LIBRARY);
+    return true;
+  } catch {
+    return false;
   }
 }

@@ -149,7 +149,7 @@ export function callerTable(): string {
 }
 
 /** Succeeds whether or not the table exists. */
-export function removal(name: string): string {
+function removal(name: string): string {
   return `table inet ${name}\ndelete table inet ${name}\n`;
 }
 
