@@ -61,7 +61,7 @@ export class VirtualClock implements Clock {
     const until = this.time + byMs;
     do await settle();
     while (this.#runNext(until));
-    this.time = until;
+    this.time = Math.max(this.time, until);
   }
 
   #runNext(until: number): boolean {

@@ -5,6 +5,7 @@
  */
 
 import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
+import { promiseHooks } from "node:v8";
 import type { RunMethod, Serving, TurnScope } from "../../core/actors/activation.ts";
 import type { CallTrace } from "../../core/actors/call-trace.ts";
 import type { Method } from "../../core/actors/methods.ts";
@@ -14,6 +15,8 @@ const scopes = new AsyncLocalStorage<Serving>();
 /** The actors that made failed calls. A call may be rejected while any other code is running. */
 const origins = new WeakMap<object, Serving | undefined>();
 let isContaining = false;
+let observers = 0;
+let stopHooks: (() => void) | undefined;
 
 export function createScope(activation: Serving): TurnScope {
   if (!isContaining) process.on("unhandledRejection", containRejection);
@@ -35,6 +38,26 @@ class ActorScope extends AsyncResource implements TurnScope {
 
   current(): Serving | undefined {
     return scopes.getStore();
+  }
+
+  observe(): () => void {
+    observers += 1;
+    stopHooks ??= promiseHooks.createHook({
+      init: (_promise, parent) => scopes.getStore()?.onAwait?.(parent),
+      settled: (promise) => scopes.getStore()?.onSettled?.(promise),
+      before: () => scopes.getStore()?.onResumed?.(),
+      after: () => scopes.getStore()?.onSuspended?.(),
+    }) as () => void;
+    return () => {
+      observers -= 1;
+      if (observers > 0) return;
+      stopHooks?.();
+      stopHooks = undefined;
+    };
+  }
+
+  queueMicrotask(callback: () => void): void {
+    queueMicrotask(callback);
   }
 }
 

@@ -65,6 +65,8 @@ export class DurableActivation extends Activation implements DurableContextOwner
   #isChaining = false;
   #needsConfirmation = false;
   #isCommitting = false;
+  /** It has run, and stopped in good order. */
+  #hasEnded = false;
   /** A wake-up has come here because no host has a later version. */
   #isLatest = false;
   /** Of the running turn. */
@@ -219,9 +221,10 @@ export class DurableActivation extends Activation implements DurableContextOwner
     const isCall = "method" in turn;
     const isStaleRead = isCall && this.#durability.staleReads.includes(turn.method);
     const outcome =
-      failure === undefined
+      this.#attempts.running?.taint ??
+      (failure === undefined
         ? this.#keep(turn, value, isStaleRead, transaction)
-        : remoteError(failure.thrown);
+        : remoteError(failure.thrown));
     if (outcome instanceof Error) transaction.rollBack();
     if (isCall) {
       this.#needsConfirmation ||= !isStaleRead;
@@ -282,6 +285,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
   }
 
   protected override onEnded(): void {
+    this.#hasEnded = this.isStarted && this.#transaction !== undefined && !this.isReleased;
     if (!this.isStarted || this.#transaction?.isTouched() !== true) return;
     const what = `${this.type}/${this.key} changed its state outside a turn, or in onStop`;
     this.owner.report(new GrapevineError("state_invalid", `${what}; that change is lost`));
@@ -290,6 +294,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
   protected override onOver(): void {
     this.#attempts.end();
     this.#streamGuard?.end();
+    if (this.#hasEnded && this.#inbox?.hasWork === true) this.#runtime.wakeSuccessor(this.#actor);
   }
 
   protected override lateness(call: ActorCall, now: number): GrapevineError {
@@ -377,6 +382,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
   #runMessage(turn: MessageTurn, inbox: InboxReader, transaction: Transaction): void {
     const { id, nonce, method, args: bytes } = turn.message;
     const consumption = inbox.take(turn);
+    this.#deliveries?.onBegun();
     this.idleChecks = 0;
     this.#callId = `${nonce.toString(36)}-${id}`;
     const args = decodeCopy(bytes);
@@ -577,7 +583,11 @@ export class DurableActivation extends Activation implements DurableContextOwner
     const receiver: Receiver = {
       actor: this.#actor,
       isStarted: () => this.isStarted,
-      queue: (turn) => this.pushTimer(turn),
+      isRunning: (turn) => this.running === turn,
+      queue: (turn) => {
+        if (this.state === "active") this.pushTimer(turn);
+        return this.state === "active";
+      },
       flush: (turn, next) => this.#flush(turn, next),
       ask: (turn, name, input, next) => this.#read(turn, name, input, next),
       run: (turn) => this.begin(turn),

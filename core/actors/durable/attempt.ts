@@ -5,16 +5,37 @@
 import { GrapevineError } from "../../errors.ts";
 import type { Timer } from "../../seams.ts";
 import type { Millis } from "../../types.ts";
-import type { ActivationOwner, Serving } from "../activation.ts";
+import type { ActivationOwner, Serving, TurnScope } from "../activation.ts";
 import type { ActorCall } from "../call.ts";
 import { encodeValue } from "../values.ts";
+import { type Interfered, Interference } from "./interference.ts";
+
+/** What a rollback leaves to the failed turn. */
+export interface Remains {
+  /** The part of the state to which it may hold references. */
+  readonly held: unknown;
+  /** Makes a whole state of that, when the turn asks for one. */
+  readonly complete?: () => unknown;
+}
+
+/** What attempts need of the state. */
+export interface SharedState {
+  readonly value: unknown;
+  /** Whether turns reach parts of it without `ctx.state`. */
+  readonly isKeptByFactory: boolean;
+  /** Undoes all changes since the last turn, without replacing objects. */
+  restore(): void;
+}
 
 export class Attempt implements Serving {
   hasFailed = false;
+  /** Why the turn must fail, whatever its method does. */
+  taint: GrapevineError | undefined;
   /** What errors call it: the name of a method, or "a timer". */
   readonly label: string;
   readonly attempts: Attempts;
   #remains: unknown;
+  #complete: (() => unknown) | undefined;
   #remainsBytes: Uint8Array | undefined;
   #isReported = false;
   /** Run when the turn ends, with whether it has succeeded. */
@@ -37,8 +58,30 @@ export class Attempt implements Serving {
     return this.hasFailed ? this.refuse("called an actor") : undefined;
   }
 
+  onResumed(): void {
+    this.attempts.onResumed(this);
+  }
+
+  onAwait(promise: object | undefined): void {
+    this.attempts.onAwait(this, promise);
+  }
+
+  onSettled(promise: object): void {
+    this.attempts.onSettled(this, promise);
+  }
+
+  onSuspended(): void {
+    if (this.hasFailed) this.attempts.onSuspended(this);
+  }
+
   /** The state of a failed turn, which nothing else sees. */
   get remains(): unknown {
+    if (this.#complete !== undefined) {
+      this.checkRemains();
+      this.#remains = this.#complete();
+      this.#remainsBytes = bytesOf(this.#remains);
+      this.#complete = undefined;
+    }
     if (!this.#isReported) this.attempts.watch(this, 0);
     return this.#remains;
   }
@@ -69,9 +112,10 @@ export class Attempt implements Serving {
     this.#end(true);
   }
 
-  fail(remains: unknown, bytes: Uint8Array | undefined): void {
+  fail({ held, complete }: Remains, bytes: Uint8Array | undefined): void {
     this.hasFailed = true;
-    this.#remains = remains;
+    this.#remains = held;
+    this.#complete = complete;
     this.#remainsBytes = bytes;
     this.#end(false);
   }
@@ -95,23 +139,29 @@ export class Attempt implements Serving {
 interface Attempter extends Serving {
   readonly type: string;
   readonly key: string;
-  /** The asynchronous context of the running code. */
-  currentScope(): Serving | undefined;
+  readonly scope: TurnScope | undefined;
+  stop(): void;
 }
 
 /** Failed turns whose remains are watched: the first, which earlier turns may share, and the latest. */
 const WATCHED_MAX = 4;
 const CHECK_MS_FIRST = 250;
 const CHECK_MS_LAST = 64_000;
-/** Keeps the checks before turns to about a tenth of the time, however large the state is. */
-const CHECKED_BYTES_PER_MS = 10_000;
+/** Keeps the checks before turns to a few percent of the time, however large the state is. */
+const CHECKED_BYTES_PER_MS = 1_000;
+/** A smaller state is checked before each turn. */
+const CHEAP_BYTES = 4_096;
 
 /** The attempts of one activation. A write through a reference is found by comparing bytes. */
-export class Attempts {
+export class Attempts implements Interfered {
   readonly activation: Attempter;
   readonly owner: Pick<ActivationOwner, "at" | "now" | "report">;
   /** Undefined between turns. */
   running: Attempt | undefined;
+  /** Undefined until the state is loaded. */
+  state: SharedState | undefined;
+  epoch = 0;
+  #interference: Interference | undefined;
   /** Those that have succeeded, and fail after all if their commit does. */
   #unsaved: Attempt[] = [];
   #watched: Attempt[] = [];
@@ -128,23 +178,23 @@ export class Attempts {
   begin(label: string): void {
     if (this.#watched.length > 0) {
       const bytes = this.#watched.reduce((sum, { remainsBytes }) => sum + remainsBytes, 0);
-      const pauseMs = Math.floor(bytes / CHECKED_BYTES_PER_MS);
-      if (this.owner.now() - this.#checkedAt >= pauseMs) this.#check();
+      if (isCheckDue(bytes, this.owner.now() - this.#checkedAt)) this.#check();
     }
     this.running = new Attempt(this, label);
+    this.epoch += 1;
   }
 
   /** The attempt to which the running code belongs, if that has failed. */
   readonly failed = (): Attempt | undefined => {
-    const scope = this.activation.currentScope();
-    return scope instanceof Attempt && scope.hasFailed && scope.attempts === this
-      ? scope
-      : undefined;
+    const scope = this.activation.scope?.current();
+    if (!(scope instanceof Attempt && scope.hasFailed && scope.attempts === this)) return undefined;
+    if (this.running !== undefined) this.#watchInterference()?.suspect();
+    return scope;
   };
 
   /** The running attempt, unless the running code is left over from an earlier one. */
   get own(): Attempt | undefined {
-    const scope = this.activation.currentScope();
+    const scope = this.activation.scope?.current();
     const isEarlier = scope instanceof Attempt && scope.attempts === this && scope !== this.running;
     return isEarlier ? undefined : this.running;
   }
@@ -153,7 +203,7 @@ export class Attempts {
     if (this.running === undefined) return;
     this.running.keep();
     this.#unsaved.push(this.running);
-    this.running = undefined;
+    this.#endTurn();
   }
 
   onSaved(): void {
@@ -164,20 +214,76 @@ export class Attempts {
   abandon(state: unknown): void {
     this.keep();
     const bytes = this.#unsaved.length === 0 ? undefined : bytesOf(state);
-    for (const attempt of this.#unsaved.splice(0)) attempt.fail(state, bytes);
+    for (const attempt of this.#unsaved.splice(0)) attempt.fail({ held: state }, bytes);
   }
 
-  fail(remains: unknown): void {
+  fail(remains: Remains): void {
     const attempt = this.running;
+    if (attempt === undefined) return;
+    this.#endTurn();
+    attempt.fail(remains, bytesOf(remains.held));
+    this.watch(attempt, CHECK_MS_FIRST);
+    if (this.state?.isKeptByFactory === true) this.#watchInterference()?.guardKeptObjects();
+  }
+
+  stateBytes(): Uint8Array | undefined {
+    return bytesOf(this.state?.value);
+  }
+
+  onResumed(attempt: Attempt): void {
+    if (attempt === this.running) this.#interference?.onRunningActive();
+    else if (attempt.hasFailed) this.#interference?.onFailedResumed();
+  }
+
+  onAwait(attempt: Attempt, promise: object | undefined): void {
+    if (attempt === this.running) this.#interference?.onRunningActive(promise);
+  }
+
+  onSettled(attempt: Attempt, promise: object): void {
+    if (attempt === this.running) this.#interference?.onRunningActive();
+    else if (attempt.hasFailed) this.#interference?.onSettledByFailed(promise);
+  }
+
+  onSuspended(failed: Attempt): void {
+    if (this.#interference?.onFailedSuspended() !== true) return;
+    failed.refuse("changed its state");
+    if (this.running === undefined) this.state?.restore();
+    else this.#taint(`${failed.label} had failed, and has changed the state meanwhile`);
+  }
+
+  onDependence(): void {
+    const remedy = "bind the tasks of a queue with AsyncResource.bind";
+    this.#taint(`it has waited for work that counts as that of a failed turn; ${remedy}`);
+    // The factory makes a new queue.
+    this.activation.stop();
+  }
+
+  #taint(why: string): void {
+    const { running } = this;
+    if (running === undefined) return;
+    const what = `${running.label} of ${this.activation.type}/${this.activation.key} is not saved`;
+    const options = { executed: "unknown", saved: "no" } as const;
+    running.taint ??= new GrapevineError("state_invalid", `${what}: ${why}`, options);
+  }
+
+  #endTurn(): void {
     this.running = undefined;
-    attempt?.fail(remains, bytesOf(remains));
-    if (attempt !== undefined) this.watch(attempt, CHECK_MS_FIRST);
+    this.epoch += 1;
+    this.#interference?.onTurnEnd();
+  }
+
+  #watchInterference(): Interference | undefined {
+    const { scope } = this.activation;
+    if (scope === undefined || this.#isOver) return undefined;
+    this.#interference ??= new Interference(this, scope, this.owner);
+    return this.#interference;
   }
 
   watch(attempt: Attempt, delayMs: number): void {
     if (this.#isOver) return;
     if (!this.#watched.includes(attempt) && this.#watched.push(attempt) > WATCHED_MAX) {
-      this.#watched.splice(1, 1)[0]?.checkRemains();
+      const [evicted] = this.#watched.splice(1, 1);
+      if (isCheckDue(evicted?.remainsBytes ?? 0, 0)) evicted?.checkRemains();
     }
     if (this.#timer === undefined || delayMs < this.#timerDelayMs) this.#checkAfter(delayMs);
   }
@@ -185,6 +291,7 @@ export class Attempts {
   /** The activation has ended. */
   end(): void {
     this.#isOver = true;
+    this.#interference?.end();
     this.#timer?.cancel();
     this.#check();
   }
@@ -204,6 +311,11 @@ export class Attempts {
     this.#watched = this.#watched.filter((attempt) => attempt.checkRemains());
     this.#checkedAt = this.owner.now();
   }
+}
+
+/** Whether a check that only serves a report is worth encoding this much. */
+export function isCheckDue(bytes: number, sinceMs: number): boolean {
+  return bytes <= CHEAP_BYTES || sinceMs >= bytes / CHECKED_BYTES_PER_MS;
 }
 
 function bytesOf(state: unknown): Uint8Array | undefined {

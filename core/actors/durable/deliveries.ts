@@ -15,7 +15,9 @@ import { planTry, type Verdict } from "./tries.ts";
 export interface Receiver {
   readonly actor: ActorId;
   isStarted(): boolean;
-  queue(turn: TimerTurn): void;
+  isRunning(turn: TimerTurn): boolean;
+  /** Returns false if the activation takes no more turns. */
+  queue(turn: TimerTurn): boolean;
   /** Commits the turns that have run. If that fails, `next` is not called, and the turn ends. */
   flush(turn: TimerTurn, next: () => void): void;
   /** Likewise for a request to the store. */
@@ -31,15 +33,17 @@ export interface Receiver {
   pass(): void;
 }
 
+type Runtime = Pick<DurableRuntime, "onMessageFailed" | "pacersOf" | "isolate">;
+
 export class Deliveries {
   readonly inbox = new InboxReader();
   readonly #receiver: Receiver;
-  readonly #runtime: Pick<DurableRuntime, "onMessageFailed">;
+  readonly #runtime: Runtime;
   readonly #owner: Pick<ActivationOwner, "now" | "random">;
 
   constructor(
     receiver: Receiver,
-    runtime: Pick<DurableRuntime, "onMessageFailed">,
+    runtime: Runtime,
     owner: Pick<ActivationOwner, "now" | "random">,
   ) {
     this.#receiver = receiver;
@@ -49,7 +53,15 @@ export class Deliveries {
 
   queueNext(): void {
     const turn = this.inbox.next();
-    if (turn !== undefined) this.#receiver.queue(turn);
+    if (turn === undefined) return;
+    const { reads, messages } = this.#runtime.pacersOf(this.#receiver.actor.type);
+    const pacer = turn === this.inbox.readTurn ? reads : messages;
+    pacer.admit(() => !turn.isCanceled && this.#receiver.queue(turn));
+  }
+
+  /** The method of a message begins, or will not. */
+  onBegun(): void {
+    this.#runtime.pacersOf(this.#receiver.actor.type).messages.onBegun();
   }
 
   /** The token was read first: if another activation consumes one of these, our commit fails. */
@@ -59,6 +71,7 @@ export class Deliveries {
     receiver.flush(inbox.readTurn, () => {
       inbox.onReading();
       receiver.ask(inbox.readTurn, "inboxes", receiver.actor, (found) => {
+        this.#runtime.pacersOf(receiver.actor.type).reads.onBegun();
         inbox.onRead(found, this.#owner.now());
         receiver.pass();
       });
@@ -73,6 +86,7 @@ export class Deliveries {
       isInherited: turn.isInherited,
       isStarted: receiver.isStarted(),
       random: () => this.#owner.random(),
+      isolate: () => this.#runtime.isolate(() => receiver.isRunning(turn)),
     });
     if ("note" in plan) {
       receiver.flush(turn, () => this.#note(turn, plan, plan.kind === "note and run"));
@@ -80,7 +94,7 @@ export class Deliveries {
       turn.stage = "cleared";
       receiver.run(turn);
     } else {
-      this.inbox.skip(turn);
+      this.#skip(turn);
       receiver.pass();
     }
   }
@@ -112,6 +126,11 @@ export class Deliveries {
     }
   }
 
+  #skip(turn: MessageTurn): void {
+    this.inbox.skip(turn);
+    this.onBegun();
+  }
+
   #note(turn: MessageTurn, { note, problem }: Verdict, thenRuns: boolean): void {
     const receiver = this.#receiver;
     receiver.ask(turn, "noteTries", note, (isNoted) => {
@@ -122,7 +141,7 @@ export class Deliveries {
         receiver.run(turn);
         return;
       }
-      this.inbox.skip(turn);
+      this.#skip(turn);
       // A message that has changed, or is parked, no longer holds back the others.
       if (!isNoted || note.dueAtMs === null) this.inbox.onWake();
       receiver.pass();

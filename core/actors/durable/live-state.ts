@@ -4,7 +4,7 @@
  * that it has not reached keep their identity, because earlier turns may hold them.
  */
 import { decodeCopy, encodeValue, isPlainObject } from "../values.ts";
-import type { Attempt } from "./attempt.ts";
+import type { Attempt, Remains } from "./attempt.ts";
 import { type Backing, Facade, type Fields, facadeOf, setField } from "./facade.ts";
 
 /** What is known about the code of an actor type. */
@@ -111,27 +111,50 @@ export class LiveState implements Backing {
     this.#factoryFields = this.#reachedFields;
   }
 
-  /** Goes on with `kept`, a copy of the last good state. Returns what the failed turn is left with. */
-  rollBack(kept: unknown): unknown {
+  get isKeptByFactory(): boolean {
+    if (this.#kept !== undefined) return true;
+    const fields = asFields(this.#value);
+    return [...(this.#factoryFields ?? [])].some((name) => typeof fields[name] === "object");
+  }
+
+  /** Goes on with the last good state. `isTouched` tells whether the present one differs. */
+  rollBack(bytes: Uint8Array, isTouched: () => boolean): Remains {
     const former = this.value;
     this.#hasFailed = true;
     this.#dispose();
-    if (mayBeFacade(former) && isPlainObject(kept)) {
-      const remains = { ...former };
-      for (const name of this.#isReached ? [] : Object.keys(kept)) {
-        const copy = kept[name];
-        if (this.#reachedFields?.has(name) || !restore(former[name], copy)) continue;
-        setField(kept, name, former[name]);
-        setField(remains, name, copyOf(copy));
-      }
-      this.#value = kept;
-      new Facade(former, kept, this);
-      this.#list();
-      return remains;
+    const isIntact = !this.#isReached && !isTouched();
+    const kept = isIntact ? former : decodeCopy(bytes);
+    if (!mayBeFacade(former) || !isPlainObject(kept)) {
+      const isKept = isIntact || (!this.#isReached && restore(former, kept));
+      if (!isKept) this.#leave(kept);
+      return isKept ? { held: undefined, complete: () => decodeCopy(bytes) } : { held: former };
     }
-    if (!this.#isReached && restore(former, kept)) return copyOf(kept);
-    this.#leave(kept);
-    return former;
+    const held = { ...former };
+    const next = { ...kept };
+    for (const name of this.#isReached ? [] : Object.keys(next)) {
+      if (this.#reachedFields?.has(name)) {
+        if (isIntact) setField(next, name, copyOf(former[name]));
+      } else if (isIntact || restore(former[name], next[name])) {
+        setField(next, name, former[name]);
+        delete held[name];
+      }
+    }
+    this.#value = next;
+    new Facade(former, next, this);
+    this.#list();
+    if (this.#isReached) return { held };
+    return { held, complete: () => ({ ...(decodeCopy(bytes) as Fields), ...held }) };
+  }
+
+  /** Goes back to the last good state, and keeps the objects that the factory may hold. */
+  restore(kept: unknown): void {
+    const fields = this.value;
+    if (isPlainObject(fields) && isPlainObject(kept)) {
+      for (const name of Object.keys(kept)) {
+        if (restore(fields[name], kept[name])) setField(kept, name, fields[name]);
+      }
+    }
+    this.replace(kept);
   }
 
   /**

@@ -19,7 +19,7 @@ export interface Normalized {
 }
 
 const SHARED =
-  "is held in two places, and has been copied; keep it in one, and its id in the other";
+  "is held in two places or by two actors, and has been copied; keep it in one, and its id in the other";
 const SUBCLASS = "has lost its class; use a plain Map, Set, Date, Error or array";
 const PROPERTIES =
   "has lost getters, holes, a freeze or properties that are not stored; use plain data";
@@ -27,9 +27,9 @@ const ERROR_FIELDS: ReadonlySet<PropertyKey> = new Set(["stack", "message", "nam
 const ERROR_CLASSES = /^(?:Eval|Range|Reference|Syntax|Type|URI)?Error$/;
 
 /** The state must be encodable, which rules out cycles. */
-export function normalize(state: unknown): Normalized {
+export function normalize(state: unknown, owner: symbol): Normalized {
   if (typeof state !== "object" || state === null) return { state, repair: undefined };
-  const walk = new Walk();
+  const walk = new Walk(owner);
   return { state: walk.visit(state), repair: walk.repair };
 }
 
@@ -39,20 +39,32 @@ interface Ranges {
   end: number;
 }
 
+/** The last walk that has met each object, in any actor of the process. */
+const marks = new WeakMap<object, { readonly owner: symbol }>();
+
 class Walk {
   repair: Repair | undefined;
-  readonly #seen = new Set<object>();
+  readonly #mark: { readonly owner: symbol };
   readonly #path: (string | number)[] = [];
   #memory: Map<ArrayBufferLike, Ranges> | undefined;
 
+  constructor(owner: symbol) {
+    this.#mark = { owner };
+  }
+
   /** Returns the value, or a copy to take its place. */
   visit(value: object): unknown {
-    const why = this.#isShared(value) ? SHARED : flawOf(value);
+    const mark = marks.get(value);
+    const isElsewhere =
+      mark === this.#mark || (mark !== undefined && mark.owner !== this.#mark.owner);
+    const why =
+      isElsewhere || this.#sharesMemory(value) ? SHARED : flawOf(value, mark !== undefined);
     if (why !== undefined) {
       const steps = this.#path.map((step) => (typeof step === "number" ? `[${step}]` : `.${step}`));
       this.repair ??= { path: steps.join("").slice(0, 200), why };
       return decodeCopy(encodeValue(value, true));
     }
+    marks.set(value, this.#mark);
     if (Array.isArray(value)) this.#visitList(value);
     else if (isRecord(value)) this.#visitFields(value);
     else if (value instanceof Map) this.#visitMap(value);
@@ -105,9 +117,7 @@ class Walk {
     for (const item of items) set.add(item);
   }
 
-  #isShared(value: object): boolean {
-    const count = this.#seen.size;
-    if (this.#seen.add(value).size === count) return true;
+  #sharesMemory(value: object): boolean {
     if (value instanceof ArrayBuffer) return this.#overlaps(value, 0, value.byteLength);
     if (!ArrayBuffer.isView(value)) return false;
     return this.#overlaps(value.buffer, value.byteOffset, value.byteOffset + value.byteLength);
@@ -134,15 +144,18 @@ function isRecord(value: object): value is Record<string, unknown> {
   return isPlainObject(value) || Object.getPrototypeOf(value) === null;
 }
 
-function flawOf(value: object): string | undefined {
+/** `isKnown`: an earlier turn has left it in the state. Reading its descriptors again would double the cost of a turn. */
+function flawOf(value: object, isKnown: boolean): string | undefined {
   if (!Object.isExtensible(value)) return PROPERTIES;
-  if (isRecord(value)) return hasOnlyData(value) ? undefined : PROPERTIES;
+  if (isRecord(value)) return isKnown || hasOnlyData(value) ? undefined : PROPERTIES;
   if (isSubclass(value)) return SUBCLASS;
   if (Array.isArray(value)) return isDense(value) ? undefined : PROPERTIES;
   // Listing the properties of a view would list each of its elements.
   if (ArrayBuffer.isView(value)) return undefined;
   const names = Object.getOwnPropertyNames(value);
   const isError = value instanceof Error;
+  if (isError && typeof Reflect.get(value, "code") === "object") return PROPERTIES;
+  if (value instanceof ArrayBuffer && value.resizable) return PROPERTIES;
   return names.every((name) => isError && ERROR_FIELDS.has(name)) ? undefined : PROPERTIES;
 }
 

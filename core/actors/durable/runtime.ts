@@ -17,6 +17,7 @@ import { type ActorId, type ActorStore, nameOf, type Token } from "../store/cont
 import type { Vitals } from "../vitals.ts";
 import { DurableActivation } from "./activation.ts";
 import type { AnyDurableDefinition } from "./api.ts";
+import { Pacer } from "./pacer.ts";
 import { StoreWatch } from "./store-watch.ts";
 import { startFailuresOf } from "./tries.ts";
 
@@ -66,6 +67,8 @@ export class DurableRuntime {
   #isScanning = false;
   #isPaused = true;
   #isFailing = false;
+  readonly #pacers = new Map<string, Record<"reads" | "messages", Pacer>>();
+  #isSuspectRunning = () => false;
   #sweepAt = 0;
   #lookAt = 0;
 
@@ -130,6 +133,30 @@ export class DurableRuntime {
     call.startedAt = now;
     call.isForLatest = isForLatest;
     this.#options.call(call);
+  }
+
+  /** For an activation that has ended before its messages have. Otherwise they would wait for a scan. */
+  wakeSuccessor(actor: ActorId): void {
+    this.#options.later(() => {
+      if (!this.#isPaused) this.wake(actor);
+    });
+  }
+
+  pacersOf(type: string): Record<"reads" | "messages", Pacer> {
+    let pacers = this.#pacers.get(type);
+    if (pacers === undefined) {
+      const { clock, later } = this.#options;
+      pacers = { reads: new Pacer(clock, later), messages: new Pacer(clock, later) };
+      this.#pacers.set(type, pacers);
+    }
+    return pacers;
+  }
+
+  /** Lets one message that may end the process run at a time. Returns false while another does. */
+  isolate(isRunning: () => boolean): boolean {
+    if (this.#isSuspectRunning()) return false;
+    this.#isSuspectRunning = isRunning;
+    return true;
   }
 
   onStartFailed(actor: ActorId, error: GrapevineError): void {

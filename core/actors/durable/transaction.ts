@@ -15,7 +15,7 @@ import type {
 import { NO_EFFECTS } from "../store/contract.ts";
 import { decodeCopy, encodeValue, isPlainObject } from "../values.ts";
 import type { Durability } from "./api.ts";
-import type { Attempts } from "./attempt.ts";
+import { type Attempts, isCheckDue, type SharedState } from "./attempt.ts";
 import { STATE_BYTES_MAX, TURN_BYTES_MAX, TURN_EFFECTS_MAX } from "./limits.ts";
 import { habitsOf, LiveState } from "./live-state.ts";
 import { isConstant, stateOf } from "./loaded-state.ts";
@@ -62,6 +62,9 @@ export class Transaction {
   #keptEffectBytes = 0;
   #callbacks: (() => void)[] = [];
   #keptCallbacks = 0;
+  #checkedAt = Number.NEGATIVE_INFINITY;
+  /** Stands for this actor in the marks of `normalize`, which must not keep it alive. */
+  readonly #identity = Symbol();
 
   /** Throws a GrapevineError if the stored state cannot be read, or what `state` or `migrate` throws. */
   constructor({ actor, durability, attempts, warn }: TransactionOptions, stored: StoredActor) {
@@ -81,6 +84,7 @@ export class Transaction {
       habitsOf(durability),
       attempts.failed,
     );
+    attempts.state = sharedState(this.state, () => decodeCopy(this.#keptBytes));
     if (this.#isBlank && !isConstant(durability, this.#keptBytes)) {
       const what = `state() of ${actor.type} returns different values, so each actor is stored at once`;
       warn("state()", `${what}; set times and random ids in a method`);
@@ -109,7 +113,7 @@ export class Transaction {
 
   /** Begins a turn. `mayHaveChanged`: other code has had the chance to run since the last one. */
   open(label: string, mayHaveChanged: boolean): void {
-    if (mayHaveChanged) this.#settleChangesBetweenTurns();
+    if (mayHaveChanged && this.#isCheckDue()) this.#settleChangesBetweenTurns();
     this.state.onTurn();
     this.attempts.begin(label);
   }
@@ -190,7 +194,7 @@ export class Transaction {
     this.#effects.length = this.#keptEffects;
     this.#callbacks.length = this.#keptCallbacks;
     this.#effectBytes = this.#keptEffectBytes;
-    this.attempts.fail(this.state.rollBack(decodeCopy(this.#keptBytes)));
+    this.attempts.fail(this.state.rollBack(this.#keptBytes, () => this.isTouched()));
   }
 
   /** The reminders that the turns since the last commit have set, and not canceled. */
@@ -253,7 +257,7 @@ export class Transaction {
     const { type, key } = this.actor;
     const warn = (path: string, why: string) =>
       this.#warn(why, `as after a reload, ctx.state${path} of ${type}/${key} ${why}`);
-    const { state, repair } = normalize(this.state.value);
+    const { state, repair } = normalize(this.state.value, this.#identity);
     if (repair !== undefined) {
       this.state.replace(state);
       warn(repair.path, repair.why);
@@ -266,6 +270,14 @@ export class Transaction {
       this.state.add(name, initial[name]);
       warn(`.${name}`, DELETED);
     }
+    return true;
+  }
+
+  /** Without the check, a change between turns is part of the next one. */
+  #isCheckDue(): boolean {
+    const now = this.attempts.owner.now();
+    if (!isCheckDue(this.#keptBytes.length, now - this.#checkedAt)) return false;
+    this.#checkedAt = now;
     return true;
   }
 
@@ -300,6 +312,18 @@ export class Transaction {
     const what = `the state of ${this.actor.type}/${this.actor.key} cannot be saved: ${problem}`;
     throw new GrapevineError("state_invalid", what, { saved: "no" });
   }
+}
+
+function sharedState(state: LiveState, kept: () => unknown): SharedState {
+  return {
+    get value() {
+      return state.value;
+    },
+    get isKeptByFactory() {
+      return state.isKeptByFactory;
+    },
+    restore: () => state.restore(kept()),
+  };
 }
 
 function isSame(one: Uint8Array, other: Uint8Array): boolean {

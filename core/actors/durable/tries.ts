@@ -14,6 +14,7 @@ const RETRY_MS_MAX = 60 * 60 * 1_000;
 const ERROR_CHARS_MAX = 1_000;
 /** A message that is younger has not been given to a host that has died since. */
 const RECENT_MS = 500;
+const SUSPECT_INTERRUPTIONS = 2;
 const MARKS = / \[((?:(?:begun|interrupted|notBefore|scheduled)=\d+ ?)+)\]$/;
 const INTERRUPTED = "the process ended while it ran, or its result could not be saved";
 
@@ -35,6 +36,8 @@ export interface Circumstances {
   readonly isInherited: boolean;
   readonly isStarted: boolean;
   readonly random: () => number;
+  /** Takes the process's one place for a message that may end it. Returns false if that is taken. */
+  readonly isolate: () => boolean;
 }
 
 export interface Verdict {
@@ -47,13 +50,15 @@ export type Plan =
   | ({ readonly kind: "note and run" | "note and wait" } & Verdict);
 
 export function planTry(message: MessageRow, circumstances: Circumstances): Plan {
-  const { nowMs, isInherited, isStarted, random } = circumstances;
+  const { nowMs, isInherited, isStarted, random, isolate } = circumstances;
   const marks = marksOf(message);
   // `store retry` resets the tries, and leaves the error.
   const before = Math.min(marks.interrupted ?? 0, message.tries);
   if (marks.begun !== undefined) return afterInterruption(message, before + 1, nowMs, random);
   const isExcused = isStarted && before === 0;
   if (isPutOff(message, nowMs) && !isExcused) return { kind: "wait" };
+  // Those that have only run beside the guilty one must not be parked with it.
+  if (before >= SUSPECT_INTERRUPTIONS && !isolate()) return { kind: "wait" };
   const isRecent = isOrdered(message) && nowMs - message.sentAtMs < RECENT_MS;
   if (message.error === null && (!isInherited || isRecent)) return { kind: "run" };
   return { kind: "note and run", note: begin(message, message.tries, before), problem: undefined };
@@ -72,7 +77,7 @@ function afterInterruption(
     const problem = describe(message, INTERRUPTED, 0, undefined);
     return { kind: "note and run", note: begin(message, tries, interrupted), problem };
   }
-  // Jitter separates the message that ends processes from those that only ran beside it.
+  // Jitter keeps different hosts from trying their suspects at the same moment.
   const afterMs = isParked ? null : Math.round(backoffMs(interrupted - 1) * (1 + random()));
   const note = putOff(message, INTERRUPTED, nowMs, afterMs, interrupted);
   return {

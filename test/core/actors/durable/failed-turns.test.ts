@@ -144,6 +144,29 @@ it("a successful turn's later change is reported, and saved even by a turn that 
   expect(problems()).toEqual([expect.stringContaining("changed its state between turns")]);
 });
 
+it("a turn fails if a queue has run its work as that of a failed turn", async () => {
+  let tasks: (() => void)[] = [];
+  let wake: (() => void) | undefined;
+  const work = async (own: typeof tasks) => {
+    for (;;) {
+      await new Promise<void>((resolve) => (wake = resolve));
+      for (const task of own.splice(0)) task();
+    }
+  };
+  const { run, stored } = setUp(() => ([tasks, wake] = [[], undefined]));
+  const queued = (task: () => unknown) => {
+    if (wake === undefined) void work(tasks);
+    return new Promise((resolve) => {
+      tasks.push(() => resolve(task()));
+      wake?.();
+    });
+  };
+  await expect(run(() => queued(refuse))).rejects.toThrow("no");
+  const add = () => run((ctx) => queued(() => ctx.state.log.push("added")));
+  await expect(add()).rejects.toMatchObject({ short: "state_invalid", saved: "no" });
+  expect([await add(), stored()]).toMatchObject([1, { log: ["added"] }]);
+});
+
 describe("references that the factory keeps", () => {
   it("to the state outlive failures, and behave like a plain object", async () => {
     let state = INITIAL;
@@ -172,6 +195,15 @@ describe("references that the factory keeps", () => {
     await goOn();
     await run(() => log.push("next"));
     expect(stored()).toMatchObject({ log: ["next"] });
-    expect(problems()).toEqual([expect.stringContaining("may be that of a failed turn")]);
+    expect(problems()).toEqual([expect.stringContaining("after run had failed")]);
+  });
+
+  it("let no write of a failed turn into another turn, which fails instead", async () => {
+    let account = { cents: 0 };
+    const { run, fail, stored } = setUp((ctx) => ({ account } = ctx.state));
+    const goOn = await fail((_ctx, wait) => wait.then(() => (account.cents -= 100)));
+    await expect(run(goOn)).rejects.toMatchObject({ short: "state_invalid", saved: "no" });
+    await run(() => (account.cents += 1));
+    expect(stored()).toMatchObject({ account: { cents: 3_001 } });
   });
 });

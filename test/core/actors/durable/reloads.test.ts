@@ -65,3 +65,12 @@ it("or refuses keys that the store could not tell apart", async () => {
     executed: "no",
   });
 });
+
+it("also if two actors take the same object into their states", async () => {
+  const defaults = { list: [] };
+  const { calls } = setUp((state) => (state["a"] = defaults));
+  await calls("one", "change");
+  const before = await calls("other", "change", "look");
+  await calls("one", "grow");
+  expect(await calls("other", "look")).toBe(before);
+});

@@ -85,6 +85,18 @@ describe.each([false, true])("a try that ends its process (batch: %s)", (batch) 
   });
 });
 
+it("slow jobs of other keys are not parked with one that ends their process", async () => {
+  const onJob = (name: string) =>
+    name === "poison" ? queue.sleep(300).then(queue.crash) : queue.sleep(4_000);
+  const queue = setUp({ onJob });
+  const keys = Array.from({ length: 20 }, (_, at) => `healthy ${at}`);
+  const atMs = queue.world.clock.wall() + 1_000;
+  for (const key of keys) await queue.call(key, "remind", ["slow"], { atMs });
+  await queue.call("k", "remind", ["poison"], { atMs });
+  await queue.world.clock.pass(200_000);
+  expect(queue.world.messages()).toMatchObject([{ name: "poison", dueAtMs: null }]);
+});
+
 describe("a factory", () => {
   it("that ends its process is counted, although it sets the reminder again", async () => {
     let isBroken = false;
@@ -144,6 +156,24 @@ describe("a backlog", () => {
     expect(Math.max(...waits)).toBeLessThan(450);
     await queue.world.clock.pass(10_000);
     expect(queue.done("k")).toEqual(jobs(100));
+  });
+
+  it("over many keys, of jobs that hold the event loop, leaves it to calls", async () => {
+    const queue = setUp({
+      onJob: () => {
+        queue.world.clock.time += 20;
+      },
+    });
+    const keys = Array.from({ length: 200 }, (_, at) => `${at}`);
+    const atMs = queue.world.clock.wall() + 2_000;
+    await Promise.all(keys.map((key) => queue.call(key, "remind", ["job"], { atMs })));
+    let longestMs = 0;
+    while (queue.world.messages().length > 0) {
+      const since = queue.world.clock.now();
+      await queue.call("other", "count");
+      longestMs = Math.max(longestMs, queue.world.clock.now() - since);
+    }
+    expect(longestMs).toBeLessThan(300);
   });
 
   it("does not delay the reminder of another key", async () => {

@@ -1,0 +1,127 @@
+/**
+ * Notices when code of a failed turn has a hand in another turn, which must then fail as well.
+ *
+ * A queue may start the work of the running turn from the task of a failed one. That work counts as the
+ * failed turn's and is dropped, so its own turn must not succeed. And a failed turn may write to objects
+ * that the factory has kept. Both show only in the order of promise continuations, whose observation
+ * slows the whole process, so it is on only while one of them is possible.
+ */
+import type { Timer } from "../../seams.ts";
+import type { Millis } from "../../types.ts";
+import type { ActivationOwner, TurnScope } from "../activation.ts";
+
+/** How long after a failure the objects that the factory has kept are guarded. */
+const GUARD_MS = 30_000;
+
+export interface Interfered {
+  /** Changes whenever a turn begins or ends. */
+  readonly epoch: number;
+  /** Undefined if the state cannot be encoded. */
+  stateBytes(): Uint8Array | undefined;
+  /** The running turn has waited for work that counts as that of a failed one. */
+  onDependence(): void;
+}
+
+export class Interference {
+  readonly #subject: Interfered;
+  readonly #scope: TurnScope;
+  readonly #clock: Pick<ActivationOwner, "at" | "now">;
+  #stopObserving: (() => void) | undefined;
+  #guard: Timer | undefined;
+  /** A failed turn has used its context while the running one ran. */
+  #isSuspect = false;
+  /** Stands for the running code of a failed turn, whose microtasks are being bracketed. */
+  #bracket: object | undefined;
+  /** The running microtask was queued by a failed turn. */
+  #isCausedByFailed = false;
+  readonly #settledByFailed = new WeakSet<object>();
+  #before: { readonly epoch: number; readonly bytes: Uint8Array | undefined } | undefined;
+
+  constructor(subject: Interfered, scope: TurnScope, clock: Pick<ActivationOwner, "at" | "now">) {
+    this.#subject = subject;
+    this.#scope = scope;
+    this.#clock = clock;
+  }
+
+  guardKeptObjects(): void {
+    this.#guard?.cancel();
+    this.#guard = this.#clock.at((this.#clock.now() + GUARD_MS) as Millis, () => {
+      this.#guard = undefined;
+      this.#update();
+    });
+    this.#update();
+  }
+
+  /** A failed turn uses its context while another turn runs. */
+  suspect(): void {
+    this.#isSuspect = true;
+    this.#openBracket();
+    this.#update();
+  }
+
+  onTurnEnd(): void {
+    this.#isSuspect = false;
+    this.#update();
+  }
+
+  end(): void {
+    this.#guard?.cancel();
+    this.#guard = undefined;
+    this.onTurnEnd();
+  }
+
+  /** The running turn does something with promises, such as waiting for `awaited`. */
+  onRunningActive(awaited?: object): void {
+    if (!this.#isSuspect) return;
+    const isResultOfFailed = awaited !== undefined && this.#settledByFailed.has(awaited);
+    if (this.#isCausedByFailed || isResultOfFailed) this.#subject.onDependence();
+  }
+
+  onSettledByFailed(promise: object): void {
+    if (this.#isSuspect) this.#settledByFailed.add(promise);
+  }
+
+  onFailedResumed(): void {
+    if (this.#isSuspect) this.#openBracket();
+    if (this.#guard === undefined) return;
+    this.#before = { epoch: this.#subject.epoch, bytes: this.#subject.stateBytes() };
+  }
+
+  /** Returns whether the continuation has changed the state. */
+  onFailedSuspended(): boolean {
+    this.#closeBracket();
+    const before = this.#before;
+    this.#before = undefined;
+    if (before?.bytes === undefined || before.epoch !== this.#subject.epoch) return false;
+    const bytes = this.#subject.stateBytes();
+    return bytes === undefined || Buffer.compare(before.bytes, bytes) !== 0;
+  }
+
+  /** Microtasks run in order, so those between two markers were queued by the code between them. */
+  #openBracket(): void {
+    if (this.#bracket !== undefined) return;
+    const bracket = {};
+    this.#bracket = bracket;
+    this.#scope.queueMicrotask(() => {
+      this.#isCausedByFailed = true;
+      // The end of a plain callback is not observed.
+      if (this.#bracket === bracket) this.#closeBracket();
+    });
+  }
+
+  #closeBracket(): void {
+    if (this.#bracket === undefined) return;
+    this.#bracket = undefined;
+    this.#scope.queueMicrotask(() => {
+      this.#isCausedByFailed = false;
+    });
+  }
+
+  #update(): void {
+    if (this.#isSuspect || this.#guard !== undefined) this.#stopObserving ??= this.#scope.observe();
+    else {
+      this.#stopObserving?.();
+      this.#stopObserving = undefined;
+    }
+  }
+}
