@@ -61,6 +61,8 @@ async function observe(store: OpenStore, seed: number): Promise<Observations> {
     const calls: Promise<CallRecord>[] = [];
     for (let count = 0; count < CALLS; count += 1) {
       calls.push(call(hosts, writer.pick(KEYS), writer.script()));
+      // Its failure is reported below, with the seed.
+      calls.at(-1)?.catch(() => undefined);
       if (random.below(2) === 0) await calls.at(-1);
       await sleep(random.below(10));
       if (!isCalm && random.below(4) === 0) writer.pick(faults)(random.below(versions.length));

@@ -37,5 +37,5 @@ it.each(MUTANTS)("finds $name", async ({ files, scenario, foundAs }) => {
   onTestFinished(() => tree.remove());
   cpSync(join(CHECKOUT, ORACLE), join(tree.root, ORACLE), { recursive: true });
   const { failure } = await runSeeds(tree.root, scenario);
-  expect(failure.split("\n")[0]).toMatch(foundAs);
+  expect(failure.split("\n")[0], failure).toMatch(foundAs);
 });
