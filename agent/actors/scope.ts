@@ -16,6 +16,7 @@ const scopes = new AsyncLocalStorage<Serving>();
 const origins = new WeakMap<object, Serving | undefined>();
 let isContaining = false;
 let observers = 0;
+let leaving: { readonly context: Serving | undefined; readonly callback: () => void } | undefined;
 let stopHooks: (() => void) | undefined;
 
 export function createScope(activation: Serving): TurnScope {
@@ -43,22 +44,38 @@ class ActorScope extends AsyncResource implements TurnScope {
   observe(): () => void {
     observers += 1;
     stopHooks ??= promiseHooks.createHook({
-      init: (_promise, parent) => scopes.getStore()?.onAwait?.(parent),
-      settled: (promise) => scopes.getStore()?.onSettled?.(promise),
-      before: () => scopes.getStore()?.onResumed?.(),
+      init: (_promise, parent) => enterHook()?.onAwait?.(parent),
+      settled: (promise) => enterHook()?.onSettled?.(promise),
+      before: () => enterHook()?.onResumed?.(),
       after: () => scopes.getStore()?.onSuspended?.(),
     }) as () => void;
     return () => {
       observers -= 1;
       if (observers > 0) return;
       stopHooks?.();
-      stopHooks = undefined;
+      stopHooks = leaving = undefined;
     };
+  }
+
+  onceLeft(callback: () => void): void {
+    const former = leaving;
+    leaving = { context: scopes.getStore(), callback };
+    former?.callback();
   }
 
   queueMicrotask(callback: () => void): void {
     queueMicrotask(callback);
   }
+}
+
+function enterHook(): Serving | undefined {
+  const serving = scopes.getStore();
+  if (leaving !== undefined && leaving.context !== serving) {
+    const { callback } = leaving;
+    leaving = undefined;
+    callback();
+  }
+  return serving;
 }
 
 export function currentActor(): Serving | undefined {

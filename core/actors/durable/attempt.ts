@@ -180,6 +180,7 @@ export class Attempts implements Interfered {
       const bytes = this.#watched.reduce((sum, { remainsBytes }) => sum + remainsBytes, 0);
       if (isCheckDue(bytes, this.owner.now() - this.#checkedAt)) this.#check();
     }
+    if (this.state?.isKeptByFactory === true) this.#watchInterference()?.prepareGuard();
     this.running = new Attempt(this, label);
     this.epoch += 1;
   }

@@ -28,6 +28,7 @@ export class Interference {
   readonly #clock: Pick<ActivationOwner, "at" | "now">;
   #stopObserving: (() => void) | undefined;
   #guard: Timer | undefined;
+  #isPreparing = false;
   /** A failed turn has used its context while the running one ran. */
   #isSuspect = false;
   /** Stands for the running code of a failed turn, whose microtasks are being bracketed. */
@@ -41,6 +42,12 @@ export class Interference {
     this.#subject = subject;
     this.#scope = scope;
     this.#clock = clock;
+  }
+
+  /** V8 reports the continuation of an `await` only if that has begun under observation. */
+  prepareGuard(): void {
+    this.#isPreparing = true;
+    this.#update();
   }
 
   guardKeptObjects(): void {
@@ -61,6 +68,7 @@ export class Interference {
 
   onTurnEnd(): void {
     this.#isSuspect = false;
+    this.#isPreparing = false;
     this.#update();
   }
 
@@ -101,11 +109,15 @@ export class Interference {
   #openBracket(): void {
     if (this.#bracket !== undefined) return;
     const bracket = {};
+    // V8 reports no end of a plain callback, or of an `await` that began before the observation.
+    const close = () => {
+      if (this.#bracket === bracket) this.#closeBracket();
+    };
+    this.#scope.onceLeft(close);
     this.#bracket = bracket;
     this.#scope.queueMicrotask(() => {
       this.#isCausedByFailed = true;
-      // The end of a plain callback is not observed.
-      if (this.#bracket === bracket) this.#closeBracket();
+      close();
     });
   }
 
@@ -118,7 +130,8 @@ export class Interference {
   }
 
   #update(): void {
-    if (this.#isSuspect || this.#guard !== undefined) this.#stopObserving ??= this.#scope.observe();
+    const isNeeded = this.#isSuspect || this.#isPreparing || this.#guard !== undefined;
+    if (isNeeded) this.#stopObserving ??= this.#scope.observe();
     else {
       this.#stopObserving?.();
       this.#stopObserving = undefined;

@@ -113,8 +113,9 @@ export class LiveState implements Backing {
 
   get isKeptByFactory(): boolean {
     if (this.#kept !== undefined) return true;
+    if (this.#factoryFields === undefined) return false;
     const fields = asFields(this.#value);
-    return [...(this.#factoryFields ?? [])].some((name) => typeof fields[name] === "object");
+    return this.#factoryFields.values().some((name) => typeof fields[name] === "object");
   }
 
   /** Goes on with the last good state. `isTouched` tells whether the present one differs. */

@@ -1,4 +1,6 @@
 /** Code that outlives its turn. */
+import { execFileSync } from "node:child_process";
+import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { referenceTo } from "../../../../agent/actors/reference.ts";
 import { defineActor } from "../../../../core/actors/definition.ts";
@@ -165,6 +167,14 @@ it("a turn fails if a queue has run its work as that of a failed turn", async ()
   const add = () => run((ctx) => queued(() => ctx.state.log.push("added")));
   await expect(add()).rejects.toMatchObject({ short: "state_invalid", saved: "no" });
   expect([await add(), stored()]).toMatchObject([1, { log: ["added"] }]);
+});
+
+it("in a plain process, a turn fails only if a failed one has written into it", () => {
+  const program = fileURLToPath(new URL("unobserved-turns.ts", import.meta.url));
+  expect(JSON.parse(execFileSync(process.execPath, [program], { encoding: "utf8" }))).toEqual({
+    plain: ["saved: no", null, 3_001],
+    keeping: ["saved: no", "saved: no", 3_000],
+  });
 });
 
 describe("references that the factory keeps", () => {

@@ -1,0 +1,48 @@
+/**
+ * Prints what becomes of turns beside a failed one. It needs a process of its own: the test runner
+ * observes promises all the time, which makes V8 report more of them than a plain program gets.
+ */
+import { AsyncResource } from "node:async_hooks";
+import { defineActor } from "../../../../core/actors/definition.ts";
+import type { DurableContext } from "../../../../core/actors/durable/api.ts";
+import { World } from "./world.ts";
+
+const state = () => ({ account: { cents: 3_000 } });
+const outside = new AsyncResource("outside any turn");
+
+function wallet(ctx: DurableContext<ReturnType<typeof state>>, account: () => { cents: number }) {
+  const gate = Promise.withResolvers<void>();
+  const debitLater = async () => {
+    await gate.promise;
+    account().cents -= 100;
+  };
+  return {
+    fail: () => Promise.all([debitLater(), Promise.reject(new Error("no"))]),
+    /** Its own continuations run among those of the failed turn, without waiting for them. */
+    async credit() {
+      gate.resolve();
+      await new Promise<void>((resolve) => outside.runInAsyncScope(queueMicrotask, null, resolve));
+      for (let step = 0; step < 4; step += 1) await step;
+      ctx.state.account.cents += 1;
+    },
+    read: async () => ctx.state.account.cents,
+  };
+}
+
+const factories: Record<string, (ctx: Parameters<typeof wallet>[0]) => object> = {
+  plain: (ctx) => wallet(ctx, () => ctx.state.account),
+  keeping: (ctx) => {
+    const { account } = ctx.state;
+    return wallet(ctx, () => account);
+  },
+};
+
+const outcomes: Record<string, unknown[]> = {};
+for (const [type, create] of Object.entries(factories)) {
+  const world = new World();
+  const host = world.host(defineActor(type, create, { state }));
+  const call = (method: string) =>
+    world.until(host.call(type, "k", method)).catch((error) => `saved: ${error.saved}`);
+  outcomes[type] = [await call("fail"), await call("credit"), await call("read")];
+}
+process.stdout.write(JSON.stringify(outcomes));
