@@ -49,7 +49,7 @@ export const RULES = [
   ...["silent_node", "dead_node", "suspect_node", "unreachable_node", "views_differ"],
   ...["certificate", "starved_node", "unready_node", "revoked_node"],
   ...["no_issuer", "renewal", "forging_node", "partial_revocations", "gateway_certificate"],
-  ...["uncaptured", "platform"],
+  ...["uncaptured", "platform", "gateway_listener"],
 ] as const;
 export type Rule = (typeof RULES)[number];
 

@@ -56,7 +56,7 @@ export interface Facts {
   readonly drills: readonly Drill[];
   /** The oldest first. */
   readonly policyChanges: readonly AppliedChange[];
-  /** Unmet requirements, and certificates in policies that end; these are known only for the present. */
+  /** Unmet requirements, unserved listeners and certificates that end; these are known only for the present. */
   readonly violations: readonly Finding[];
   readonly troubleSince: (
     what: keyof Sum & ("errors" | "failures" | "refused" | "limited" | "unretried"),

@@ -94,9 +94,9 @@ export interface TrustCondition {
 
 export const OLDER_AGENTS_MAX = 50;
 
-/** A finding that an agent makes about its platform, or about a pod or a container whose calls it does not take. */
+/** A finding that an agent makes about its platform, a port of a Gateway, or a pod or a container whose calls it does not take. */
 export interface Concern {
-  readonly rule: "uncaptured" | "platform";
+  readonly rule: "uncaptured" | "platform" | "gateway_listener";
   /** Identifies it in the whole mesh, such as the name of a pod. */
   readonly subject: string;
   readonly title: string;
@@ -289,7 +289,7 @@ function actorHost(value: unknown): HostCondition | undefined {
   return host && { ...host, ...storeMismatch(value) };
 }
 const concern = row<Concern>({
-  rule: or(oneOf("uncaptured", "platform"), "platform"),
+  rule: or(oneOf("uncaptured", "platform", "gateway_listener"), "platform"),
   subject: text,
   title: text,
   reason: or(text, ""),

@@ -30,7 +30,7 @@ import {
 } from "./gateways/gateway-status.ts";
 import { gatewayOf } from "./gateways/listener-sets.ts";
 import { listenersOf, type Problem } from "./gateways/listeners.ts";
-import { expiredCertificate, secretStatus } from "./gateways/secret-status.ts";
+import { secretStatus } from "./gateways/secret-status.ts";
 import { isDataPolicy } from "./privacy/data-policies.ts";
 import { dataPolicyConditions } from "./privacy/status.ts";
 import { reviewOf } from "./review/review.ts";
@@ -58,8 +58,8 @@ export interface MeshFacts {
   /** The service in this agent's view of the mesh. */
   service?(service: ServiceKey): ServiceView | undefined;
   readonly view?: MeshView;
-  /** Unix milliseconds. */
-  readonly wallMs?: number;
+  /** Conditions for the certificates that the object holds or uses, if they are not valid at present. */
+  certificatesOf?(document: PolicyDocument, documents: readonly PolicyDocument[]): Condition[];
   hostsOf(gateway: PolicyDocument): GatewayHosts;
   /** Names the gateway agents that may read the Secret, but for which it is not encrypted. */
   excludedFrom(secret: PolicyDocument): readonly string[];
@@ -87,7 +87,7 @@ export function statusOf(
     added.push(verdict(parents === undefined ? undefined : NO_PARENT));
   }
   added.push(...serviceWarnings(document, documents, (service) => facts.service?.(service)));
-  if (facts.wallMs !== undefined) added.push(...expiredCertificate(document, facts.wallMs));
+  added.push(...(facts.certificatesOf?.(document, documents) ?? []));
   if (facts.view !== undefined) added.push(...emptyNamespace(document, facts.view, documents));
   if (isDataPolicy(document) && facts.view !== undefined) {
     added.push(...dataPolicyConditions(document, facts.view, documents));

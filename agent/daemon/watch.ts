@@ -6,6 +6,7 @@ import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
 import { isReported } from "../../observe/changes.ts";
+import type { Finding } from "../../observe/contract.ts";
 import type { Condition, ReportedEvent } from "../../observe/report.ts";
 import { FAULT_KIND } from "../../policies/documents/injected-faults.ts";
 import type { Auditor } from "../audit/auditor.ts";
@@ -21,7 +22,9 @@ import { ProfileSearch } from "../observe/profile-search.ts";
 import { RequestSearch } from "../observe/request-search.ts";
 import { TraceSpread } from "../observe/trace-spread.ts";
 import { certificateFindings } from "../policies/certificate-ends.ts";
+import { gatewayAgents } from "../policies/gateway-agents.ts";
 import { titleOf } from "../policies/submitted.ts";
+import { closedPortConcern, UnservedListeners } from "../policies/unserved-listeners.ts";
 import { descriptorReader } from "../telemetry/descriptors.ts";
 import type { EventBus } from "../telemetry/events.ts";
 import { openAuditor, watchRequirements } from "./oversight.ts";
@@ -79,6 +82,7 @@ export function openWatch(
   const auditor = openAuditor(parts, node, asker);
   const profiles = new ProfileSearch({ ...asker, records, served, control: node.control });
   const unmet = watchRequirements(parts, node);
+  const gatewayFindings = watchGateways(parts, node, gateways);
   const watch = new MeshWatch({
     ...asker,
     history,
@@ -92,10 +96,7 @@ export function openWatch(
       observation.spread?.answer(fields) ??
       (fields["kind"] === GATEWAYS_QUESTION ? gateways.report().then(encode) : undefined),
     condition: () => conditionOf(sources, parts),
-    violations: (egress) => [
-      ...unmet(egress),
-      ...certificateFindings(node.policies.documents(), clock.wall()),
-    ],
+    violations: (egress) => [...unmet(egress), ...gatewayFindings()],
     eventsAfter: (seq) => reportedAfter(events, seq),
     validityOf: certificateOf,
     isShutOut: (instance) =>
@@ -106,6 +107,25 @@ export function openWatch(
     policiesOf: (service) => policiesOf(node, service as ServiceKey),
   });
   return { watch, requests, callers, profiles, actorHosts, journal, auditor };
+}
+
+function watchGateways(
+  { observation, clock }: EarlyParts,
+  node: MeshNode<LocalInstance>,
+  gateways: Gateways,
+): () => readonly Finding[] {
+  observation.concerns.add(() =>
+    gateways.waiting().map(({ gateway, why, sinceMs }) => closedPortConcern(gateway, why, sinceMs)),
+  );
+  const unserved = new UnservedListeners();
+  const agents = () => gatewayAgents(node.directory, node.view());
+  return () => {
+    const documents = node.policies.documents();
+    return [
+      ...certificateFindings(documents, clock.wall()),
+      ...unserved.findings(documents, agents, clock.wall()),
+    ];
+  };
 }
 
 function drillsOf({ faults, policies }: MeshNode<LocalInstance>) {

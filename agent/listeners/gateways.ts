@@ -41,6 +41,12 @@ export function versionOf({ namespace, name, createdAt, generation }: PolicyDocu
   return `${namespace}/${name} ${createdAt} ${generation}`;
 }
 
+interface Failure {
+  readonly why: string;
+  /** Unix milliseconds. */
+  readonly sinceMs: number;
+}
+
 const WILDCARDS = ["0.0.0.0", "::"];
 
 export class Gateways {
@@ -49,7 +55,7 @@ export class Gateways {
     string,
     { readonly port: GatewayPort; readonly listener: ServiceListener }
   >();
-  readonly #failed = new Map<string, { readonly port: GatewayPort; readonly why: string }>();
+  readonly #failed = new Map<string, Failure & { readonly port: GatewayPort }>();
   readonly #retry = new Retry(() => this.#enqueue(() => this.#follow()));
   readonly #sequencer = new Sequencer();
   #isClosed = false;
@@ -66,8 +72,11 @@ export class Gateways {
   }
 
   /** The ports that are not open, and why. `gateway`: "NAMESPACE/NAME". */
-  waiting(): readonly { readonly gateway: string; readonly why: string }[] {
-    return [...this.#failed.values()].map(({ port, why }) => ({ gateway: port.gateway, why }));
+  waiting(): readonly (Failure & { readonly gateway: string })[] {
+    return [...this.#failed.values()].map(({ port, ...rest }) => ({
+      gateway: port.gateway,
+      ...rest,
+    }));
   }
 
   closedPorts(gateway: string): readonly string[] {
@@ -169,7 +178,8 @@ export class Gateways {
       if (this.#failed.get(key)?.why !== why) {
         this.#logger.error(`Gateway ${port.gateway}: ${why}; will retry`);
       }
-      this.#failed.set(key, { port, why });
+      const sinceMs = this.#failed.get(key)?.sinceMs ?? Date.now();
+      this.#failed.set(key, { port, why, sinceMs });
     }
   }
 

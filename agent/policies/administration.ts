@@ -37,7 +37,9 @@ import { type MeshFacts, statusOf } from "../../policies/status.ts";
 import type { NodeIdentity } from "../../transport/identity/node-identity.ts";
 import type { StoredPolicy } from "../../transport/storage/contract.ts";
 import { validateUpdate } from "./broken-updates.ts";
+import { certificateConditions } from "./certificate-ends.ts";
 import { isSecret, type SecretReader, signedContent, wantedPolicies } from "./changes.ts";
+import { deletionWarnings, mayHaveDependents, type Problems } from "./dependents.ts";
 import {
   previewRequest,
   replay,
@@ -99,6 +101,8 @@ export interface PolicyChange {
 interface KeyedChange {
   readonly key: PolicyKey;
   readonly change: PolicyChange["change"];
+  /** What its deletion has broken. */
+  readonly warnings?: readonly string[];
 }
 
 export interface Signing {
@@ -291,8 +295,16 @@ export class PolicyAdministration {
     const changes = statements.map((statement) => this.#changeBy(statement));
     this.#checkLimits(statements);
     await persist(statements.map(({ hash, message }) => ({ hash, bytes: message })));
+    const deleted = statements.filter((each) => each.object === null && mayHaveDependents(each));
+    const before = deleted.length === 0 ? undefined : this.#problems();
     spread(statements);
-    return changes;
+    if (before === undefined) return changes;
+    const warnings = deletionWarnings(deleted, before, this.#problems());
+    return changes.map((each) => ({ ...each, warnings: warnings.get(titleOf(each.key)) ?? [] }));
+  }
+
+  #problems(): Problems {
+    return new Map(this.standings().map(({ document, problems }) => [titleOf(document), problems]));
   }
 
   #checkLimits(statements: readonly PolicyStatement[]): void {
@@ -386,7 +398,7 @@ export class PolicyAdministration {
         : bypassWarnings(policy, documents, routing, (key) => facts.service?.(key)).map(
             ({ reason, message }) => `${reason}: ${message}`,
           );
-    return changes.map(({ key, change }) => {
+    return changes.map(({ key, change, warnings = [] }) => {
       const { kind, namespace, name } = key;
       const document = byKey.get(keyOf(key));
       const status = document && statusOf(document, documents, index, facts);
@@ -395,7 +407,7 @@ export class PolicyAdministration {
         namespace,
         name,
         change,
-        problems: [...problemsInStatus(status), ...bypassesOf(document)],
+        problems: [...problemsInStatus(status), ...bypassesOf(document), ...warnings],
       };
     });
   }
@@ -417,7 +429,8 @@ export class PolicyAdministration {
       },
       service: (service) => services.get(service),
       view: this.#seams.view(),
-      wallMs: this.#seams.wall(),
+      certificatesOf: (document, documents) =>
+        certificateConditions(document, documents, this.#seams.wall()),
       hostsOf: ({ namespace, name }) => {
         const agents = this.#seams
           .gatewayAgents()

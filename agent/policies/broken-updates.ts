@@ -1,9 +1,9 @@
 /** Recognizes an update that would replace working certificates with unusable ones. */
+import { X509Certificate } from "node:crypto";
 import type { PolicyObject } from "../../core/policy.ts";
-import { CLOCK_TOLERANCE_MS } from "../../core/trust/certificate.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
-import { validityOf } from "./secrets.ts";
+import { isValidAt, type Period, periodOf, readChain } from "./chain.ts";
 
 const PEM_BEGINNING = /(?=-----BEGIN CERTIFICATE-----)/;
 
@@ -30,7 +30,11 @@ function validateSecret(
   nowMs: number,
 ): string | undefined {
   if (isCertificate !== true) return "tls.crt and tls.key are not a certificate and its key";
-  return Array.isArray(validity) ? validateValidity("tls.crt", validity, nowMs) : undefined;
+  const problems = readChain(validity).map((entry, at) => {
+    const place = at === 0 ? "tls.crt" : `certificate ${at + 1} of tls.crt`;
+    return entry.isSpare ? undefined : validateValidity(place, entry, nowMs);
+  });
+  return problems.find((problem) => problem !== undefined);
 }
 
 /** A bundle works as long as all of it can be read, and one of its authorities is valid. */
@@ -39,20 +43,18 @@ function validateAuthorities({ data }: PolicyObject, nowMs: number): string | un
   try {
     const certificates =
       parts.length > 1 ? parts.filter((part) => part.startsWith("-----")) : parts;
-    const problems = certificates.map((pem) => validateValidity("ca.crt", validityOf(pem), nowMs));
+    const problems = certificates.map((pem) =>
+      validateValidity("ca.crt", periodOf(new X509Certificate(pem)), nowMs),
+    );
     return problems.includes(undefined) ? undefined : problems[0];
   } catch {
     return "ca.crt is not a certificate";
   }
 }
 
-function validateValidity(
-  key: string,
-  [from = 0, to = 0]: readonly number[],
-  nowMs: number,
-): string | undefined {
-  if (to <= nowMs) return `${key} expired at ${formatUtc(to)}`;
-  return from - CLOCK_TOLERANCE_MS > nowMs
-    ? `${key} is not valid before ${formatUtc(from)}`
-    : undefined;
+function validateValidity(place: string, period: Period, nowMs: number): string | undefined {
+  if (isValidAt(period, nowMs)) return undefined;
+  return period.to <= nowMs
+    ? `${place} expired at ${formatUtc(period.to)}`
+    : `${place} is not valid before ${formatUtc(period.from)}`;
 }

@@ -10,6 +10,7 @@ import { isBytes, isRecord } from "../../core/trust/fields.ts";
 import type { NodeId } from "../../core/types.ts";
 import { openSealed, sealFor } from "../../transport/crypto/sealed-box.ts";
 import { publicKeyOf } from "../../transport/identity/node-id.ts";
+import { describeChain } from "./chain.ts";
 
 /** Certificate and key, as PEM. */
 export interface TlsSecret {
@@ -43,7 +44,7 @@ export function sealSecret(object: PolicyObject, readers: readonly NodeId[]): Po
   return {
     ...rest,
     isCertificate: isUsable,
-    ...(isUsable ? { validity: validityOf(tls.cert) } : {}),
+    ...(isUsable ? { validity: describeChain(tls.cert) } : {}),
     sealed: Object.fromEntries(sealed),
   };
 }
@@ -83,12 +84,6 @@ export function withoutSeals(object: PolicyObject): PolicyObject {
 /** The agents for which it is encrypted. */
 export function readersOf({ sealed }: PolicyObject): readonly string[] {
   return isRecord(sealed) ? Object.keys(sealed) : [];
-}
-
-/** From when until when a certificate is valid, in Unix milliseconds. Throws if it is none. */
-export function validityOf(pem: string): readonly [number, number] {
-  const { validFromDate, validToDate } = new X509Certificate(pem);
-  return [validFromDate.getTime(), validToDate.getTime()];
 }
 
 function tlsOf(data: Data): TlsSecret {

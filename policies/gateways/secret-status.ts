@@ -1,7 +1,6 @@
 /** Whether Gateways can use a Secret. */
 import type { PolicyDocument } from "../../core/policy.ts";
-import { formatUtc } from "../../core/trust/utc.ts";
-import { type Condition, dated } from "../documents/condition.ts";
+import { dated } from "../documents/condition.ts";
 import type { Problem } from "./listeners.ts";
 
 const ACCEPTED = { reason: "Accepted", message: "" };
@@ -11,14 +10,6 @@ export function secretStatus(secret: PolicyDocument, excluded: readonly string[]
   const { reason, message } = validateSecret(secret, excluded) ?? ACCEPTED;
   const status = reason === ACCEPTED.reason ? "True" : "False";
   return { conditions: [dated({ type: "Accepted", status, reason, message }, secret)] };
-}
-
-export function expiredCertificate({ kind, object }: PolicyDocument, wallMs: number): Condition[] {
-  const { validity } = object;
-  const end: unknown = kind === "Secret" && Array.isArray(validity) ? validity[1] : undefined;
-  if (typeof end !== "number" || end > wallMs) return [];
-  const message = `tls.crt expired at ${formatUtc(end)}`;
-  return [{ type: "Effective", status: "False", reason: "CertificateExpired", message }];
 }
 
 function validateSecret(

@@ -126,7 +126,7 @@ it("the end of a Gateway's certificate is a finding, well before and after", asy
   await install(-70, 20);
   await untilFindings((text) => text.includes("certificate of Gateway default/edge expires in"));
   await install(-1, 89);
-  await untilFindings((text) => !text.includes("Gateway default/edge"));
+  await untilFindings((text) => !text.includes("certificate of Gateway default/edge"));
 });
 
 /** Only `openssl ca` takes dates in all versions. */

@@ -44,3 +44,27 @@ it("refuses a whole batch that would exceed the limit", async () => {
   expect(node.policies.list()).toEqual([]);
   close();
 });
+
+it("says which objects a deletion leaves broken", async () => {
+  const { node, close } = createFakeNode();
+  const apiVersion = "gateway.networking.k8s.io/v1";
+  const metadata = { name: "edge" };
+  const listeners = [{ name: "http", port: 80, protocol: "HTTP" }];
+  const gateway = {
+    apiVersion,
+    kind: "Gateway",
+    metadata,
+    spec: { gatewayClassName: "a", listeners },
+  };
+  const unused = { ...gateway, metadata: { name: "unused" } };
+  const route = { apiVersion, kind: "HTTPRoute", metadata, spec: { parentRefs: [metadata] } };
+  await node.policies.apply([gateway, unused, route], "shop");
+  expect(await node.policies.delete([unused, gateway], "shop")).toMatchObject([
+    { change: "deleted", problems: [] },
+    {
+      change: "deleted",
+      problems: [expect.stringMatching(/^InUse: HTTPRoute shop\/edge .*exist/)],
+    },
+  ]);
+  close();
+});
