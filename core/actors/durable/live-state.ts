@@ -115,7 +115,7 @@ export class LiveState implements Backing {
     if (this.#kept !== undefined) return true;
     if (this.#factoryFields === undefined) return false;
     const fields = asFields(this.#value);
-    return this.#factoryFields.values().some((name) => typeof fields[name] === "object");
+    return [...this.#factoryFields].some((name) => typeof fields[name] === "object");
   }
 
   /** Goes on with the last good state. `isTouched` tells whether the present one differs. */

@@ -170,7 +170,7 @@ it("a turn fails if a queue has run its work as that of a failed turn", async ()
 });
 
 it("in a plain process, a turn fails only if a failed one has written into it", () => {
-  const program = fileURLToPath(new URL("unobserved-turns.ts", import.meta.url));
+  const program = fileURLToPath(new URL("plain-process-main.ts", import.meta.url));
   expect(JSON.parse(execFileSync(process.execPath, [program], { encoding: "utf8" }))).toEqual({
     plain: ["saved: no", null, 3_001],
     keeping: ["saved: no", "saved: no", 3_000],
