@@ -44,6 +44,13 @@ export const serviceFindings: FindingsOf = (facts) =>
     return found.filter((finding) => finding !== undefined);
   });
 
+/** Whether its failures are mostly answers of its own routes, or of the mesh in their place. */
+function isUnrouted(service: JudgedService, facts: Facts): boolean {
+  const failure = commonFailure(service, facts);
+  const hasRoutes = facts.tally.addressed.get(service.key)?.requests !== service.sum.requests;
+  return UNROUTED.has(failure) || (failure === "invalid_route" && hasRoutes);
+}
+
 function withoutInstance(service: JudgedService, facts: Facts): Finding | undefined {
   const { key, name, kind, instances, signals, isKnown } = service;
   if (kind !== "service" || instances.some(isServing)) return undefined;
@@ -53,7 +60,7 @@ function withoutInstance(service: JudgedService, facts: Facts): Finding | undefi
     signals.rate > 0 &&
     sum.errors === 0 &&
     facts.tally.addressed.get(key)?.requests !== sum.requests;
-  if (isRouted || UNROUTED.has(commonFailure(service, facts))) return undefined;
+  if (isRouted || isUnrouted(service, facts)) return undefined;
   const about = { service: key, node: null };
   const since = signals.rate > 0 ? facts.troubleSince("errors", key) : lostSince(service, facts);
   if (!isKnown) {
@@ -124,7 +131,10 @@ function lostSince({ key, instances }: JudgedService, { events, at }: Facts): nu
 /** All instances alike: the cause is what they share. */
 function failing(service: JudgedService, facts: Facts): Finding | undefined {
   const { key, name, kind, instances, sum, passesOn, protocol } = service;
-  const signals = sum.ofBreakdowns(facts.tally.seconds);
+  // What a Gateway's routes send on is counted under their backends, but belongs to its requests, too.
+  const isEntrance = instances.length === 0 || isUnrouted(service, facts);
+  const whole = isEntrance ? facts.tally.addressed.get(key) : undefined;
+  const signals = sum.ofBreakdowns(facts.tally.seconds, whole?.requests);
   const level = levelOf(signals);
   if (level === "ok" || passesOn !== null) return undefined;
   const isBlamed = instances.some(({ isFailing, brokenAt }) => isFailing || brokenAt > 0);
@@ -163,7 +173,7 @@ function diagnose(service: JudgedService, facts: Facts): Pick<Finding, "reason" 
   const [first] = instances;
   const failure = commonFailure(service, facts);
   // A service that has instances is unknown to callers that ask for a port that it does not offer.
-  if (first === undefined || UNROUTED.has(failure) || failure === "unknown_service") {
+  if (first === undefined || isUnrouted(service, facts) || failure === "unknown_service") {
     return {
       reason: `These requests of ${callers} reach no instance.`,
       remedy: "Correct the caller or the route; for the reason: grapevine explain --last 20",

@@ -41,9 +41,9 @@ export class Sum {
     return this.#signals(requests / seconds, requests === 0 ? 0 : errors / requests);
   }
 
-  /** Without refusals and limits, which have findings of their own. */
-  ofBreakdowns(seconds: number): Signals {
-    const { requests, errors, refused, limited } = this;
+  /** Without refusals and limits, which have findings of their own. `requests`: those of which they are a share. */
+  ofBreakdowns(seconds: number, requests = this.requests): Signals {
+    const { errors, refused, limited } = this;
     const share = requests === 0 ? 0 : (errors - refused - limited) / requests;
     return this.#signals(requests / seconds, share);
   }

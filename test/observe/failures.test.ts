@@ -50,6 +50,25 @@ describe("the verdict", () => {
     ]);
   });
 
+  it.each([
+    [400, "bad_request"],
+    [404, "no_route"],
+    [500, "invalid_route"],
+  ])("counts a Gateway's own %i against all of its requests", (status, error) => {
+    const mesh = meshOf(["shop", NODES]);
+    const note = { rule: null, nextBest: null, why: null, headers: {} };
+    const service = "default/edge";
+    const refused = { service, attempts: [], route: { ...note, backend: null } };
+    const routed = { service, route: { ...note, backend: "default/shop" } };
+    let sent = 0;
+    mesh.run(30, 40, () =>
+      sent++ % 40 === 0 ? { status, error, record: refused } : { record: routed },
+    );
+    expect(mesh.answers().verdict.findings).toMatchObject([
+      { level: "warning", title: "edge fails 2.5% of its requests" },
+    ]);
+  });
+
   it("names the setting that lets a long poll outlast the minute", () => {
     const { findings } = answersTo({ status: 504, error: "idle_timeout" }).verdict;
     expect(findings.map(({ remedy }) => remedy)).toEqual([
