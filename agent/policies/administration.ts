@@ -8,6 +8,7 @@ import { setImmediate, setTimeout } from "node:timers/promises";
 import { GrapevineError } from "../../core/errors.ts";
 import type { PolicyDocument, PolicyKey, PolicyObject } from "../../core/policy.ts";
 import type { DecisionRecord } from "../../core/record.ts";
+import { backendCheckOf } from "../../core/router/backend-check.ts";
 import type { Random } from "../../core/seams.ts";
 import { permits, readCertificate } from "../../core/trust/certificate.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
@@ -220,9 +221,9 @@ export class PolicyAdministration {
 
   /** How the routes in force would handle a request from this host. */
   preview(request: Omit<SupposedRequest, "from"> & { readonly from?: string }): SupposedDecision {
-    const { routing, namespace } = this.#seams;
+    const { routing, namespace, view } = this.#seams;
     const supposed = { ...request, from: request.from ?? namespace };
-    return previewRequest(routing(), supposed, this.#isOffered);
+    return previewRequest(routing(), supposed, this.#isOffered, backendCheckOf(view(), routing()));
   }
 
   /** Which of the recorded requests would fare differently if the objects were applied. */

@@ -4,7 +4,7 @@ import { parseAuthority } from "../../core/http/authority.ts";
 import { parseMeshHost } from "../../core/names.ts";
 import { HIDDEN_PATH } from "../../core/privacy.ts";
 import { type DecisionRecord, HIDDEN_QUERY } from "../../core/record.ts";
-import type { NearMiss, RoutePreview, Routing } from "../../core/router/routing.ts";
+import type { BackendCheck, NearMiss, RoutePreview, Routing } from "../../core/router/routing.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { GatewayPort } from "../../policies/gateways/gateway-routing.ts";
 
@@ -38,6 +38,7 @@ export function previewRequest(
   routing: Routing,
   request: SupposedRequest,
   isOffered: IsOffered,
+  exists?: BackendCheck,
 ): SupposedDecision {
   const { host: authority, path: target, method, headers, from } = request;
   const place = parseAuthority(authority);
@@ -51,7 +52,7 @@ export function previewRequest(
   const { service } = found;
   const fields = Object.entries(headers).flat();
   const table = routing.find(service, port, from);
-  const supposed = { method, target, authority, port, scheme: "http", fields } as const;
+  const supposed = { method, target, authority, port, scheme: "http", fields, exists } as const;
   const route = table?.preview(supposed) ?? null;
   const missing = missingOf(route?.services ?? [service], routing, isOffered);
   return { service, port, route, nearMiss: table?.nearMiss?.(supposed) ?? null, missing };

@@ -16,6 +16,7 @@ import type { Carrier } from "../stream/carrier.ts";
 import { formatExtension } from "../stream/opening-extension.ts";
 import type { ServiceKey } from "../types.ts";
 import type { InstanceView, MeshView } from "../view.ts";
+import { backendCheckOf } from "./backend-check.ts";
 import type { ConnectionPin, Login } from "./connection-pins.ts";
 import type { ExternalHost } from "./external-hosts.ts";
 import { type Destination, type GatewayEntry, NOWHERE, type OutboundRequest } from "./front.ts";
@@ -250,7 +251,9 @@ function decide(
   if (table === undefined) return undefined;
   const isTunnel = head.kind === "tcp";
   if (isTunnel && table.kind === "http") return undefined;
-  const decision = table.decide(routedRequest(head, port, entry, pinnedIn(view, options.clock)));
+  const pinned = pinnedIn(view, options.clock);
+  const exists = backendCheckOf(view, routing);
+  const decision = table.decide(routedRequest(head, port, entry, pinned, exists));
   if (decision.kind === "forward" && !isTunnel) {
     rewriteRequest(decision.target, decision.authority, decision.requestEdits);
   }
@@ -267,6 +270,7 @@ function routedRequest(
   port: number,
   entry?: GatewayEntry,
   pinned?: RoutedRequest["pinned"],
+  exists?: RoutedRequest["exists"],
 ): RoutedRequest {
   const isTunnel = head.kind === "tcp";
   return {
@@ -279,6 +283,7 @@ function routedRequest(
     fields: NO_FIELDS,
     header: isTunnel ? () => undefined : headField,
     pinned,
+    exists,
   };
 }
 

@@ -63,7 +63,12 @@ export interface RoutedRequest {
   readonly header?: (name: string) => string | undefined;
   /** Returns the instance of the client's session; undefined if it has no valid one. */
   readonly pinned?: ((session: Session) => PinnedInstance | undefined) | undefined;
+  /** Without it, all backends are taken to exist. */
+  readonly exists?: BackendCheck | undefined;
 }
+
+/** Whether the mesh has the backend. One function always gives the same answers, so they may be kept. */
+export type BackendCheck = (backend: Backend) => boolean;
 
 export interface RouteTable {
   readonly kind: "http" | "stream";

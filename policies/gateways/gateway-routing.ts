@@ -61,6 +61,22 @@ const MISDIRECTED: DirectAnswer = {
   message: "the connection was opened for another host",
 };
 
+/** Empty labels, escapes and lists: a backend may read such a host as one whose rules it has avoided here. */
+const AMBIGUOUS_HOST = /^\.|\.\.|\.$|[%,;]/;
+const BAD_HOST: DirectAnswer = {
+  ...MISDIRECTED,
+  status: 400,
+  message: "servers read this host in different ways; send a plain host name",
+};
+const NO_PLACE: HostPlace = {
+  listener: undefined,
+  table: {
+    kind: "http",
+    decide: () => BAD_HOST,
+    preview: () => ({ ...previewNothing(), outcome: `answers 400: ${BAD_HOST.message}` }),
+  },
+};
+
 /** Backends ignore a final dot, so it must not lead past the rules of the host. */
 function hostOf(authority: string): string {
   return authority.replace(/\.?(?::[0-9]*)?$/, "").toLowerCase();
@@ -112,6 +128,7 @@ class PortTable implements RouteTable {
    * one.
    */
   #findPlace(host: string): HostPlace {
+    if (AMBIGUOUS_HOST.test(host)) return NO_PLACE;
     const best = this.#listenerFor(host);
     const tables = this.#listeners
       .filter(({ listener }) => listener.host === best?.host)
@@ -232,7 +249,7 @@ function namingGateway(table: RuleTable, { namespace, name }: PolicyDocument): R
     decision.kind === "forward" ? { ...decision, gateway } : decision;
   return {
     kind: table.kind,
-    hasClosedRule: table.hasClosedRule,
+    hasClosedRule: (exists) => table.hasClosedRule(exists),
     ruleFor: (request, reading) => table.ruleFor(request, reading),
     decide: (request) => named(table.decide(request)),
     decideMatched: (request) => {

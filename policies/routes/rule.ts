@@ -2,6 +2,7 @@
 import type {
   AttemptLimits,
   Backend,
+  BackendCheck,
   DirectAnswer,
   RouteDecision,
   RouteNote,
@@ -32,8 +33,11 @@ interface Share {
 export class Rule {
   /** Such as "HTTPRoute shop/orders, rule canary". */
   readonly title: string;
-  /** Why requests that match it must not reach a backend; undefined for an ordinary rule. */
-  readonly closedBy: string | undefined;
+  /** Why the rule is closed, whichever services exist. */
+  readonly #fault: string | undefined;
+  /** Those with weight. */
+  readonly #targets: readonly Backend[];
+  readonly #redirects: boolean;
   readonly #filters: Filters;
   /** Including those without weight, whose sessions continue. */
   readonly #backends: readonly Share[];
@@ -60,14 +64,20 @@ export class Rule {
     const { sessionPersistence } = spec;
     this.#session = sessionPersistence && readSession(sessionPersistence, title, backends);
     this.#shares = sharesText(shares, weights);
-    this.#services = shares.flatMap(({ backend }, at) =>
-      backend === undefined || weights[at] === 0 ? [] : backend.service,
-    );
+    this.#targets = shares.flatMap(({ backend }, at) => (weights[at] === 0 ? [] : (backend ?? [])));
+    this.#services = this.#targets.map(({ service }) => service);
     const used = shares.filter((_, at) => weights[at] !== 0).map(({ filters }) => filters);
     const all = [this.#filters, ...used];
-    const leadsOn = this.#services.length > 0 || all.some((each) => each?.redirect !== undefined);
+    this.#redirects = all.some((each) => each?.redirect !== undefined);
+    const leadsOn = this.#targets.length > 0 || this.#redirects;
     const problem = all.find((each) => each?.problem !== undefined)?.problem;
-    this.closedBy = problem ?? (leadsOn ? undefined : "it has no backend");
+    this.#fault = problem ?? (leadsOn ? undefined : "it has no backend");
+  }
+
+  /** Why requests that match it must not reach a backend; undefined for an ordinary rule. */
+  closedBy(exists: BackendCheck | undefined): string | undefined {
+    if (this.#fault !== undefined || this.#redirects || exists === undefined) return this.#fault;
+    return this.#targets.some(exists) ? undefined : "its backend does not exist";
   }
 
   /** Describes what `decide` would do, without advancing the traffic split. */

@@ -5,6 +5,7 @@
  */
 import { asciiTarget } from "../../core/http/syntax.ts";
 import type {
+  BackendCheck,
   DirectAnswer,
   RouteDecision,
   RoutedRequest,
@@ -15,7 +16,7 @@ import { readingsOf } from "../access/path-readings.ts";
 import type { Rule } from "./rule.ts";
 
 export interface RuleFinder {
-  readonly hasClosedRule: boolean;
+  hasClosedRule(exists: BackendCheck | undefined): boolean;
   /** With a `reading`, that decoded path stands for the one that was sent. */
   ruleFor(request: RoutedRequest, reading?: string): Rule | undefined;
 }
@@ -24,9 +25,7 @@ const UNRESERVED = /[\w.~-]/;
 
 /** `finders`: the rules of `table`, in order of precedence. */
 export function guardSpellings(table: RouteTable, finders: readonly RuleFinder[]): RouteTable {
-  return finders.some(({ hasClosedRule }) => hasClosedRule)
-    ? new GuardedTable(table, finders)
-    : table;
+  return table.kind === "http" ? new GuardedTable(table, finders) : table;
 }
 
 class GuardedTable implements RouteTable {
@@ -40,6 +39,7 @@ class GuardedTable implements RouteTable {
   }
 
   decide(request: RoutedRequest): RouteDecision {
+    if (!this.#hasClosedRule(request)) return this.#table.decide(request);
     const checked = this.#check(request);
     if ("status" in checked) return checked;
     const decision = this.#table.decide(checked);
@@ -48,6 +48,7 @@ class GuardedTable implements RouteTable {
   }
 
   preview(request: RoutedRequest): RoutePreview {
+    if (!this.#hasClosedRule(request)) return this.#table.preview(request);
     const checked = this.#check(request);
     if (!("status" in checked)) return this.#table.preview(checked);
     const outcome = `answers ${checked.status}: ${checked.message}`;
@@ -56,6 +57,11 @@ class GuardedTable implements RouteTable {
 
   nearMiss(request: RoutedRequest) {
     return this.#table.nearMiss?.(request);
+  }
+
+  #hasClosedRule({ exists }: RoutedRequest): boolean {
+    for (const finder of this.#finders) if (finder.hasClosedRule(exists)) return true;
+    return false;
   }
 
   /** Returns the request in the spelling by which it is to be routed, or its refusal. */
@@ -68,9 +74,8 @@ class GuardedTable implements RouteTable {
       return refusal(400, null, `${why}; send it without "//", "..", ";" or needless escapes`);
     }
     if (rule === undefined || rule === this.#ruleFor(request)) return request;
-    if (rule.closedBy !== undefined) {
-      return refusal(500, rule.title, `${rule.title}: ${rule.closedBy}`);
-    }
+    const closedBy = rule.closedBy(request.exists);
+    if (closedBy !== undefined) return refusal(500, rule.title, `${rule.title}: ${closedBy}`);
     const normal = { ...request, target: normalTarget(request.target) };
     return rule === this.#ruleFor(normal) ? normal : request;
   }

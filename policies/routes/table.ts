@@ -1,5 +1,6 @@
 /** Selects the matching rule for a request to a service port. */
 import type {
+  BackendCheck,
   DirectAnswer,
   NearMiss,
   RouteDecision,
@@ -63,7 +64,9 @@ export interface RuleTable extends RouteTable, RuleFinder {
 
 class MatchTable<Match extends { readonly headers: readonly Condition[] }> implements RuleTable {
   readonly kind = "http";
-  readonly hasClosedRule: boolean;
+  readonly #rules: readonly Rule[];
+  /** Weak, so that an idle table does not keep an old view alive. */
+  readonly #closedUnder = new WeakMap<BackendCheck, boolean>();
   readonly #shownHeaders: readonly string[];
   /** Set if a single rule matches all requests, and the note never varies. */
   readonly #onlyNote: RouteNote | undefined;
@@ -80,7 +83,7 @@ class MatchTable<Match extends { readonly headers: readonly Condition[] }> imple
     explanations: Explanations<Match>,
   ) {
     this.#ranked = ranked;
-    this.hasClosedRule = ranked.some(({ rule }) => rule.closedBy !== undefined);
+    this.#rules = [...new Set(ranked.map(({ rule }) => rule))];
     this.#matcher = matcherOf(false);
     this.#matcherOf = matcherOf;
     this.#explanations = explanations;
@@ -102,6 +105,16 @@ class MatchTable<Match extends { readonly headers: readonly Condition[] }> imple
     const rank = this.#matcher.find(facts);
     const winner = this.#ranked[rank];
     return winner?.rule.decide(facts, winner.prefix, this.#noteOf(winner, rank, facts));
+  }
+
+  hasClosedRule(exists: BackendCheck = ALL_EXIST): boolean {
+    return this.#closedUnder.get(exists) ?? this.#findClosedRule(exists);
+  }
+
+  #findClosedRule(exists: BackendCheck): boolean {
+    const isFound = this.#rules.some((rule) => rule.closedBy(exists) !== undefined);
+    this.#closedUnder.set(exists, isFound);
+    return isFound;
   }
 
   ruleFor(request: RoutedRequest, reading?: string): Rule | undefined {
@@ -169,6 +182,7 @@ class MatchTable<Match extends { readonly headers: readonly Condition[] }> imple
   }
 }
 
+const ALL_EXIST: BackendCheck = () => true;
 const NO_HEADERS = {};
 /** Headers whose values must not appear in decision records. */
 const SECRET: readonly string[] = ["authorization", "cookie", "proxy-authorization"];
@@ -287,7 +301,7 @@ function streamTable(
   return {
     kind: "stream",
     // A connection has no path to spell.
-    hasClosedRule: false,
+    hasClosedRule: () => false,
     ruleFor: () => rule,
     decide,
     decideMatched: decide,

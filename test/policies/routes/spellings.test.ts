@@ -6,10 +6,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { SeededRandom } from "../../../core/random.ts";
+import { backendCheckOf } from "../../../core/router/backend-check.ts";
 import type { RouteDecision } from "../../../core/router/routing.ts";
 import type { Random } from "../../../core/seams.ts";
+import type { ServiceKey } from "../../../core/types.ts";
+import type { InstanceView } from "../../../core/view.ts";
 import { AccessTable } from "../../../policies/access/access-table.ts";
 import { gatewayPorts } from "../../../policies/gateways/gateway-routing.ts";
+import { instanceView, meshView } from "../../agent/views.ts";
 import { eventually, request as send } from "../../integration/fleet.ts";
 import { findProgram, isMissing } from "../../programs/programs.ts";
 import { seeds } from "../../seeds.ts";
@@ -58,6 +62,23 @@ it("leaves the paths of a host without a closed rule alone", () => {
   }
 });
 
+it("closes a rule for as long as none of its backends exists", () => {
+  const backendRefs = [...to("admin").backendRefs, ...to("web", { weight: 0 }).backendRefs];
+  const routes = routing(route([{ matches: [at("/admin")], backendRefs }, to("web")]));
+  const outcomesWith = (...instances: InstanceView[]) => {
+    const exists = backendCheckOf(meshView({ members: [], instances }), routes);
+    return ["//admin", "/x/../admin", "/%61dmin", "/admin%2Fx", "/shop"].map((path) =>
+      outcome(decide(routes, request(path, { exists }))),
+    );
+  };
+  const offer = (name: string, port: number) =>
+    instanceView(name, name, "a", { service: `shop/${name}` as ServiceKey, ports: [port] });
+  const closed = [400, 400, 500, 500, "shop/web"];
+  expect(outcomesWith(offer("web", 80))).toEqual(closed);
+  expect(outcomesWith(offer("web", 80), offer("admin", 81))).toEqual(closed);
+  expect(outcomesWith(offer("web", 80), offer("admin", 80))).toEqual(Array(5).fill("shop/web"));
+});
+
 it("forwards a path in the spelling by which an open rule has matched it", () => {
   const routes = routing(route([{ matches: [at("/public")], ...to("web") }, {}]));
   expect(decide(routes, "/%70ublic/a%2fb?%61")).toMatchObject({ target: "/public/a%2Fb?%61" });
@@ -86,6 +107,12 @@ it("closes a path at a Gateway whose other routes match the host, too", () => {
   expect(ask("a.example.org", "//admin")).toBe(400);
   expect(ask("a.example.org", "/%61dmin")).toBe(500);
   expect(ask("A.example.org.:80", "/admin")).toBe(500);
+  for (const host of ["a.example.org..", "a%2eexample.org", ".a.example.org", "a.example.org,b"]) {
+    expect(ask(host, "/admin"), host).toBe(400);
+  }
+  for (const host of ["", "[::1]:80", "10.0.0.1", "my_host."]) {
+    expect(ask(host, "/admin"), host).toBe("infra/any");
+  }
   expect(ask("a.example.org", "/shop")).toBe("infra/any");
   expect(ask("b.example.org", "//admin")).toBe("infra/any");
 });
