@@ -4,6 +4,7 @@
  * drop that protection.
  */
 import { isRecord } from "../../core/trust/fields.ts";
+import { describeCloudProtection } from "./cloud-protections.ts";
 import { fieldsAt, valueAt } from "./fields.ts";
 import { API_VERSIONS } from "./kinds.ts";
 
@@ -42,10 +43,16 @@ const SYSTEMS: readonly (readonly [RegExp, string])[] = [
   [/(?:^|\.)getambassador\.io$/, "Emissary"],
   [/^apisix\.apache\.org$/, "APISIX"],
   [/(?:^|\.)kuadrant\.io$/, "Kuadrant"],
+  [/^appmesh\.k8s\.aws$/, "App Mesh"],
+  [/^route\.openshift\.io$/, "OpenShift"],
+  [/(?:^|\.)haproxy\.org$/, "HAProxy"],
   [/^policy\.networking\.k8s\.io$/, "Kubernetes"],
 ];
 /** Kubernetes keeps these among kinds that a mesh can ignore. */
 const KUBERNETES = /^(?:networking\.k8s\.io|extensions) (?:NetworkPolicy|Ingress)$/;
+
+/** Kinds that filter the traffic of pods, whichever network plugin has defined them. */
+const POD_FIREWALL = /\wNetworkPolicy$|^(?:NetworkPolicy|SecurityGroupPolicy|EgressFirewall)$/;
 
 /** The first pattern that matches the kind names what to use instead. */
 const EQUIVALENTS: readonly (readonly [RegExp, string])[] = [
@@ -60,13 +67,16 @@ const EQUIVALENTS: readonly (readonly [RegExp, string])[] = [
   [/RateLimit/, "a RateLimit"],
   [/Fault/, "a Fault"],
   [
-    /Authoriz|Authentic|Network\w*Policy$|^Server$|Intentions|Permission|TrafficTarget|SecurityPolicy/,
+    /Authoriz|Authentic|Network\w*Policy$|^Server$|Intentions|Permission|TrafficTarget|Security(?:Group)?Policy/,
     "an AccessPolicy",
   ],
   [/^VirtualService$/, "an HTTPRoute, GRPCRoute or TCPRoute, and a Fault for faults"],
   [/^DestinationRule$/, "a ServicePolicy, and a Service with a selector for each subset"],
   [/^(?:ServiceEntry|EgressNetwork|Sidecar)$/, "an XBackend, and --egress deny"],
-  [/^(?:Ingress|Gateway)/, "a Gateway of gateway.networking.k8s.io with an HTTPRoute"],
+  [
+    /^(?:Ingress$|IngressRoute|Gateway)/,
+    "a Gateway of gateway.networking.k8s.io with an HTTPRoute",
+  ],
   [/^(?:Workload(?:Entry|Group)|ExternalWorkload)$/, "`grapevine register`"],
   [/^Telemetry$/, "the agent's OTEL_ variables"],
   [/Route|Split|^ServiceProfile$/, "an HTTPRoute or GRPCRoute of gateway.networking.k8s.io"],
@@ -91,7 +101,7 @@ const POD_OWNERS = ["", "spec.template.", "spec.jobTemplate.spec.template."];
 const KONG_PLUGINS = "konghq.com/plugins";
 /** Annotations with which other gateways may protect a route or a Service. */
 const PROTECTING_ANNOTATION =
-  /^(?:[\w-]+\.)*(?:ingress\.kubernetes\.io|nginx\.(?:org|com)|haproxy\.org|cloud\.google\.com|apisix\.apache\.org)\/.*(?:auth|jwt|(?:white|allow|deny|block)-?list|middlewares|modsecurity|waf|limit-r|backend-config|plugin)/;
+  /^(?:[\w-]+\.)*(?:ingress\.kubernetes\.io|nginx\.(?:org|com)|haproxy\.org|cloud\.google\.com|apisix\.apache\.org|service\.beta\.kubernetes\.io)\/.*(?:auth|source-ranges|inbound-cidrs|security-groups|jwt|(?:white|allow|deny|block)-?list|middlewares|modsecurity|waf|limit-r|backend-config|plugin)/;
 
 /** Undefined for Grapevine's objects, and for what may be meant as one. `isNear`: a kind resembles one of them. */
 export function classifyForeign(
@@ -109,6 +119,12 @@ export function classifyForeign(
   const isOwnGroup =
     group === "" ? !CORE_KINDS.has(kind) : /grapevine|^gateway\.networking/.test(group);
   const target = isOwnGroup ? undefined : findTarget(input);
+  if (!isOwnGroup && target === undefined) {
+    const protection = POD_FIREWALL.test(kind)
+      ? `${kind} of ${group}`
+      : describeCloudProtection(group, kind, input);
+    if (protection !== undefined) return refuse(protection, kind, input);
+  }
   // Knative and others have a Service of their own.
   const isOwnKind =
     group !== "" && kind !== "Service" && (Object.hasOwn(API_VERSIONS, kind) || isNear(kind));

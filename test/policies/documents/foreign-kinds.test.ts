@@ -33,3 +33,41 @@ it("refuses an annotation with which Linkerd closes a namespace or a workload", 
     "refuse",
   ]);
 });
+
+it.each([
+  ["cloud.google.com/v1", "BackendConfig", { iap: { enabled: true } }, "refuse"],
+  ["cloud.google.com/v1", "BackendConfig", { securityPolicy: { name: "armor" } }, "refuse"],
+  ["cloud.google.com/v1", "BackendConfig", { iap: { enabled: false }, timeoutSec: 9 }, "skip"],
+  ["networking.gke.io/v1beta1", "FrontendConfig", { redirectToHttps: { enabled: true } }, "refuse"],
+  ["networking.gke.io/v1", "ManagedCertificate", { domains: ["example.org"] }, "skip"],
+  ["networking.gke.io/v1alpha1", "FQDNNetworkPolicy", {}, "refuse"],
+  [
+    "gateway.k8s.aws/v1beta1",
+    "LoadBalancerConfiguration",
+    { sourceRanges: ["10.0.0.0/8"] },
+    "refuse",
+  ],
+  ["gateway.k8s.aws/v1beta1", "LoadBalancerConfiguration", { scheme: "internal" }, "refuse"],
+  ["gateway.k8s.aws/v1beta1", "LoadBalancerConfiguration", { scheme: "internet-facing" }, "skip"],
+  [
+    "gateway.k8s.aws/v1beta1",
+    "ListenerRuleConfiguration",
+    { actions: [{ authenticateOIDCConfig: {} }] },
+    "refuse",
+  ],
+  ["elbv2.k8s.aws/v1beta1", "IngressClassParams", { inboundCIDRs: ["10.0.0.0/8"] }, "refuse"],
+  ["vpcresources.k8s.aws/v1beta1", "SecurityGroupPolicy", {}, "refuse"],
+  ["alb.networking.azure.io/v1", "IngressExtension", { backendSettings: [] }, "skip"],
+  ["appmesh.k8s.aws/v1beta2", "VirtualNode", {}, "refuse"],
+  ["crd.antrea.io/v1beta1", "ClusterNetworkPolicy", {}, "refuse"],
+  ["k8s.ovn.org/v1", "EgressFirewall", {}, "refuse"],
+  ["route.openshift.io/v1", "Route", {}, "refuse"],
+  [
+    "compute.cnrm.cloud.google.com/v1beta1",
+    "ComputeFirewall",
+    { sourceRanges: ["10.0.0.0/8"] },
+    "skip",
+  ],
+])("judges an object without a target: %s %s %j", (apiVersion, kind, spec, action) => {
+  expect(classifyForeign({ apiVersion, kind, spec }, () => false)).toMatchObject({ action, kind });
+});
