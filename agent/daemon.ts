@@ -1,7 +1,8 @@
 /**
  * `grapevine agent`: starts an agent, prints one line when it is ready, and runs until it has left
  * the mesh. SIGTERM, SIGINT and `grapevine leave` are equivalent; a second signal exits
- * immediately. SIGHUP reloads the configuration, and SIGUSR1 reopens the access log.
+ * immediately. SIGHUP reloads the configuration, SIGUSR1 reopens the access log, and SIGUSR2 is
+ * ignored.
  */
 import { flushCompileCache } from "node:module";
 import { parentLink } from "../transport/capture/parent-link.ts";
@@ -101,16 +102,20 @@ function listenToSignals(agent: Agent, log: Log): void {
       log.root.error(`cannot reopen the access log: ${(error as Error).message}`);
     }
   };
+  // By default, it would end the process without draining.
+  const ignore = () => log.root.warn("SIGUSR2 has no effect; SIGHUP reloads, and SIGTERM leaves");
   // A service manager may signal both the agent and its parent, so only the parent's signals are counted.
   for (const signal of ["SIGTERM", "SIGINT"] as const) {
     process.on(signal, () => leave(signal, parent === undefined && agent.isLeaving));
   }
   process.on("SIGHUP", onHangUp);
   process.on("SIGUSR1", reopenLog);
+  process.on("SIGUSR2", ignore);
   let passedOn = 0;
   parent?.onSignal((signal) => {
     if (signal === "SIGHUP") return onHangUp();
     if (signal === "SIGUSR1") return reopenLog();
+    if (signal === "SIGUSR2") return ignore();
     passedOn += 1;
     leave(signal, passedOn > 1);
   });

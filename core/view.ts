@@ -37,7 +37,7 @@ export interface MemberView {
   readonly region: string;
   /** The region in its certificate, unlike `region`, which it may have chosen itself; "" without one. */
   readonly certifiedRegion?: string;
-  /** The kinds of policy that it has announced, separated by commas. */
+  /** The kinds and fields of policy that it has announced, separated by commas. */
   readonly kinds?: string | undefined;
   readonly epoch: number;
   readonly incarnation: number;
@@ -68,6 +68,8 @@ export interface InstanceView {
   readonly weight: number;
   readonly tags: Readonly<Record<string, string>>;
   readonly health: InstanceHealth;
+  /** Absent also if its agent is of a release that does not say. */
+  readonly hasCheck?: true | undefined;
   /** Why it, or its host, is in maintenance, "" without a reason; undefined if neither is. */
   readonly maintenance?: string | undefined;
   readonly zone: string;

@@ -374,6 +374,7 @@ function instanceView(
     weight: entry.weight,
     tags: entry.tags,
     health: maintenance === undefined ? checked : "maintenance",
+    hasCheck: entry.hasCheck,
     maintenance,
     zone: document.zone,
     region: document.region,
@@ -411,6 +412,7 @@ function isSameInstance(one: InstanceView, other: InstanceView): boolean {
     one.version === other.version &&
     one.weight === other.weight &&
     one.health === other.health &&
+    one.hasCheck === other.hasCheck &&
     one.maintenance === other.maintenance &&
     one.zone === other.zone &&
     one.region === other.region &&

@@ -124,7 +124,7 @@ function slow(service: JudgedService, instance: JudgedInstance, facts: Facts): F
 }
 
 function failingCheck(service: JudgedService, instance: JudgedInstance, facts: Facts): Finding {
-  const { id, agent, address } = instance;
+  const { id, agent } = instance;
   const { instances } = service;
   const passing = instances.filter(isServing).length;
   return {
@@ -134,8 +134,27 @@ function failingCheck(service: JudgedService, instance: JudgedInstance, facts: F
     title: `${instanceName(service.key, id)} fails its health check`,
     brief: `${id}: check fails`,
     reason: `It gets no requests. ${passing} of ${plural(instances.length, "instance")} of ${service.name} ${passing === 1 ? "is" : "are"} healthy.`,
-    remedy: `On ${agent}: start the server at ${address}; traffic resumes automatically`,
+    remedy: `On ${agent}: ${checkAdvice(service, instance, facts)}; traffic resumes automatically`,
   };
+}
+
+/** Servers answer with these if they do not know the host that a request names. */
+const UNKNOWN_HOST_STATUSES: readonly number[] = [400, 421];
+
+function checkAdvice({ key }: JudgedService, instance: JudgedInstance, { parts }: Facts): string {
+  const { id, agent, address, registered } = instance;
+  const { status } =
+    parts
+      .get(agent)
+      ?.condition?.failedChecks?.find(
+        (each) =>
+          each.service === (registered?.service ?? key) && each.instance === (registered?.id ?? id),
+      ) ?? {};
+  if (status === undefined) return `start the server at ${address}`;
+  const advice = UNKNOWN_HOST_STATUSES.includes(status)
+    ? "if the server accepts only its own host names, register it with --check-host NAME"
+    : "read the server's log, or correct the path of the check";
+  return `the check gets HTTP ${status} from ${address}; ${advice}`;
 }
 
 function conflicting(

@@ -108,6 +108,15 @@ export interface Concern {
 
 export const CONCERNS_MAX = 50;
 
+/** A health check whose server answers, but with a status that fails it. */
+export interface FailedCheck {
+  readonly service: string;
+  readonly instance: string;
+  readonly status: number;
+}
+
+export const FAILED_CHECKS_MAX = 50;
+
 /** The current condition of an agent. */
 export interface Condition {
   readonly wallMs: number;
@@ -138,6 +147,8 @@ export interface Condition {
   readonly actorHosts?: readonly HostCondition[];
   /** Absent from reports of earlier releases. */
   readonly concerns?: readonly Concern[];
+  /** Absent from reports of earlier releases. */
+  readonly failedChecks?: readonly FailedCheck[];
   /** Actors that are active here. */
   readonly activations: readonly {
     readonly service: string;
@@ -288,6 +299,7 @@ function actorHost(value: unknown): HostCondition | undefined {
   const host = hostVitals(value);
   return host && { ...host, ...storeMismatch(value) };
 }
+const failedCheck = row<FailedCheck>({ service: text, instance: text, status: count });
 const concern = row<Concern>({
   rule: or(oneOf("uncaptured", "platform", "gateway_listener"), "platform"),
   subject: text,
@@ -343,6 +355,7 @@ const readReport = row<AgentReport>({
   activations: or(listOf(activations, ROWS_MAX), []),
   actorHosts: or(listOf(actorHost, ROWS_MAX), []),
   concerns: or(listOf(concern, CONCERNS_MAX), []),
+  failedChecks: or(listOf(failedCheck, FAILED_CHECKS_MAX), []),
   flows: listOf(flow, Number.POSITIVE_INFINITY),
   hasMoreFlows: (value) => value === true,
   events: or(listOf(event, EVENTS_MAX), []),

@@ -38,6 +38,7 @@ import { backendOf, type ResolveBackend } from "./routes/backends.ts";
 import { isRoute, parentService, ROUTE_KINDS, Route, referencesOf } from "./routes/route.ts";
 import { validateRoute } from "./routes/route-problem.ts";
 import type { ParentRef } from "./routes/specs.ts";
+import { idleSettings } from "./services/idle-settings.ts";
 import { attachedStatus, emptyNamespace } from "./services/status.ts";
 import { serviceWarnings } from "./services/warnings.ts";
 
@@ -88,7 +89,10 @@ export function statusOf(
   }
   added.push(...serviceWarnings(document, documents, (service) => facts.service?.(service)));
   added.push(...(facts.certificatesOf?.(document, documents) ?? []));
-  if (facts.view !== undefined) added.push(...emptyNamespace(document, facts.view, documents));
+  if (facts.view !== undefined) {
+    added.push(...emptyNamespace(document, facts.view, documents));
+    added.push(...idleSettings(document, facts.view, documents));
+  }
   if (isDataPolicy(document) && facts.view !== undefined) {
     added.push(...dataPolicyConditions(document, facts.view, documents));
   }

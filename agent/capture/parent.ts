@@ -29,7 +29,7 @@ const FIRST_INHERITED = 3;
  * for new objects that it may, and glibc gives each of V8's threads a heap whose end cannot be trimmed.
  */
 const SMALL_HEAPS = { flags: ["--max-semi-space-size=4"], env: { MALLOC_ARENA_MAX: "1" } };
-const SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP", "SIGUSR1"] as const;
+const SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP", "SIGUSR1", "SIGUSR2"] as const;
 
 /** Resolves with the agent's exit code. Throws `forbidden` or `config_invalid` if it cannot be started. */
 export async function runParent(config: AgentConfig): Promise<number> {

@@ -7,7 +7,12 @@ import type { LocalInstance } from "../../core/view.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
 import { isReported } from "../../observe/changes.ts";
 import type { Finding } from "../../observe/contract.ts";
-import type { Condition, ReportedEvent } from "../../observe/report.ts";
+import {
+  type Condition,
+  FAILED_CHECKS_MAX,
+  type FailedCheck,
+  type ReportedEvent,
+} from "../../observe/report.ts";
 import { FAULT_KIND } from "../../policies/documents/injected-faults.ts";
 import type { Auditor } from "../audit/auditor.ts";
 import { kubectlDeletion, ownerOf } from "../kubernetes/owner.ts";
@@ -25,6 +30,7 @@ import { certificateFindings } from "../policies/certificate-ends.ts";
 import { gatewayAgents } from "../policies/gateway-agents.ts";
 import { titleOf } from "../policies/submitted.ts";
 import { closedPortConcern, UnservedListeners } from "../policies/unserved-listeners.ts";
+import type { RegisteredInstance } from "../registrations/row.ts";
 import { descriptorReader } from "../telemetry/descriptors.ts";
 import type { EventBus } from "../telemetry/events.ts";
 import { openAuditor, watchRequirements } from "./oversight.ts";
@@ -149,9 +155,21 @@ function policiesOf(node: MeshNode<LocalInstance>, service: ServiceKey) {
   });
 }
 
-function conditionOf(sources: ConditionSources, { config, observation }: EarlyParts): Condition {
+function conditionOf(sources: ConditionSources, parts: EarlyParts): Condition {
+  const { config, observation, registrations } = parts;
   const concerns = observation.currentConcerns();
-  return { ...ownCondition(sources), egress: config.egress, concerns };
+  const failedChecks = failedChecksOf(registrations.list());
+  return { ...ownCondition(sources), egress: config.egress, concerns, failedChecks };
+}
+
+/** Only the status leaves the host: the output of other checks may be confidential. */
+function failedChecksOf(instances: readonly RegisteredInstance[]): FailedCheck[] {
+  const failed = instances.flatMap(({ service, id, health, checkStatus }) => {
+    const status = /^HTTP ([45]\d\d)\b/.exec(checkStatus?.message ?? "")?.[1];
+    if (health !== "failing" || status === undefined) return [];
+    return { service, instance: id, status: Number(status) };
+  });
+  return failed.slice(0, FAILED_CHECKS_MAX);
 }
 
 function reportedAfter(events: EventBus, seq: number): ReportedEvent[] {

@@ -6,7 +6,7 @@ const parsed = new WeakMap<TlsSecret, X509Certificate>();
 
 /**
  * For each type of key, the certificate that names the host most precisely; the handshake takes one
- * that the client supports. If none names the host, the first one and those for the same names.
+ * that the client supports. If none names the host, the first one and those that cover its names.
  */
 export function certificatesFor(host: string, secrets: readonly TlsSecret[]): readonly TlsSecret[] {
   const [first] = secrets;
@@ -19,9 +19,20 @@ export function certificatesFor(host: string, secrets: readonly TlsSecret[]): re
   const fitting =
     naming.length > 0
       ? naming.sort((one, other) => precision(other) - precision(one))
-      : secrets.filter((secret) => namesOf(secret) === namesOf(first));
+      : [
+          ...secrets.filter((secret) => namesOf(secret) === namesOf(first)),
+          ...secrets.filter((secret) => covers(secret, first)),
+        ];
   const byType = Map.groupBy(fitting, (secret) => read(secret).publicKey.asymmetricKeyType);
   return [...byType.values()].map(([best]) => best as TlsSecret);
+}
+
+/** A client that supports both must not get a certificate that fails where the other would do. */
+function covers(secret: TlsSecret, other: TlsSecret): boolean {
+  const own = namesOf(secret).split(",");
+  return namesOf(other)
+    .split(",")
+    .every((name) => own.includes(name) || own.includes(name.replace(/^DNS:[^.]+/, "DNS:*")));
 }
 
 function namesOf(secret: TlsSecret): string {

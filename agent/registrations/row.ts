@@ -71,6 +71,7 @@ export function createRow(
     version,
     weight,
     tags,
+    ...(registration.check === undefined ? {} : { hasCheck: true }),
   };
   const key = keyOf(registration, id);
   const entryBytes = encode(entry).length;

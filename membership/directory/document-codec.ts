@@ -281,7 +281,8 @@ function readOwner(
 function readInstance(entry: InstanceEntry): InstanceEntry {
   const { namespace, name, id, protocol, ports, address, version, weight, tags } = entry;
   const known = { namespace, name, id, protocol, ports, address, version, weight, tags };
-  return { ...known, ...readMaintenance(entry.maintenance) };
+  const check = entry.hasCheck === true ? ({ hasCheck: true } as const) : {};
+  return { ...known, ...readMaintenance(entry.maintenance), ...check };
 }
 
 function readMaintenance(reason: unknown): { readonly maintenance?: string } {

@@ -22,6 +22,8 @@ export interface InstanceEntry {
    * it as failing, so that agents of versions without this field send it no requests either.
    */
   readonly maintenance?: string;
+  /** Set if the instance has a health check. Earlier releases neither write nor read it. */
+  readonly hasCheck?: true;
 }
 
 export interface OwnerDocument {
@@ -45,7 +47,7 @@ export interface OwnerDocument {
   readonly instances: readonly InstanceEntry[];
   /** Set while the whole host is in maintenance, as for an instance. */
   readonly maintenance?: string;
-  /** The kinds of policy that it enforces and earlier releases do not, separated by commas. */
+  /** The kinds and fields of policy that it enforces and earlier releases do not, separated by commas. */
   readonly kinds?: string;
   /** Absent if the owner knows neither issuers nor root rotation. */
   readonly trust?: TrustNotice;

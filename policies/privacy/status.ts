@@ -74,7 +74,7 @@ function reachedFrom(
   });
 }
 
-function listed(names: readonly string[]): string {
+export function listed(names: readonly string[]): string {
   const more = names.length > LISTED_MAX ? ` and ${names.length - LISTED_MAX} more` : "";
   return names.toSorted().slice(0, LISTED_MAX).join(", ") + more;
 }

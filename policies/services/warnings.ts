@@ -73,7 +73,7 @@ function tcpBackendWarning(
   return { type: "ResolvedRefs", status: "False", reason: "UnsupportedProtocol", message };
 }
 
-const routesTo = groupedBy((document) =>
+export const routesTo = groupedBy((document) =>
   isRoute(document) ? new Route(document).parents().map(({ service }) => service) : [],
 );
 

@@ -1,5 +1,6 @@
 /** The verdict agrees with what clients saw, and its remedies do no harm. */
 import { describe, expect, it } from "vitest";
+import type { InstanceView } from "../../core/view.ts";
 import { CLIENTS } from "../../observe/history.ts";
 import { type Hit, SimulatedMesh } from "./simulated-mesh.ts";
 
@@ -66,6 +67,23 @@ describe("the verdict", () => {
     );
     expect(mesh.answers().verdict.findings).toMatchObject([
       { level: "warning", title: "edge fails 2.5% of its requests" },
+    ]);
+  });
+
+  it.each([
+    [400, "--check-host"],
+    [503, "gets HTTP 503"],
+    [undefined, "start the server"],
+  ])("fits its advice to a check that gets the status %s", (status, advice) => {
+    const mesh = meshOf(["shop", NODES]);
+    const [instance] = mesh.instances.splice(0, 1) as [InstanceView];
+    mesh.instances.push({ ...instance, health: "failing" });
+    mesh.changeView();
+    const failedChecks = status ? [{ service: "default/shop", instance: "shop-a", status }] : [];
+    mesh.change("a", { failedChecks });
+    mesh.run(30, 0);
+    expect(mesh.answers().verdict.findings).toMatchObject([
+      { rule: "failing_check", remedy: expect.stringContaining(advice) },
     ]);
   });
 

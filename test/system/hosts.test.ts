@@ -61,6 +61,12 @@ it("reopens the access log on SIGUSR1, and opens no port", async () => {
   expect(agent.log()).not.toMatch(/debugger|inspector/i);
 });
 
+it("keeps running on SIGUSR2", async () => {
+  agent.child.kill("SIGUSR2");
+  await eventually("its log", 10_000, async () => agent.log().includes("SIGUSR2"), Boolean);
+  expect((await get(agent, "http://absent.mesh/")).text).toContain("absent");
+});
+
 it("logs the length of the body of its own responses", async () => {
   const { text } = await get(agent, "http://absent.mesh/one");
   expect((await lineFor("/one")).responseBytes).toBe(text.length);
@@ -89,9 +95,29 @@ it("sends requests to a server that answers only its own host, and only behind T
   expect((await get(agent, "http://shop.mesh/")).status).toBe(200);
 });
 
+it("warns of CloseConnections only for an instance without a check", async () => {
+  const port = await fleet.server((_, response) => response.end());
+  await fleet.command(agent, ["register", "checked", "--port", `${port}`, "--check", "tcp"]);
+  await fleet.command(agent, ["register", "plain", "--port", `${port}`]);
+  const targetRefs = ["checked", "plain"].map((name) => ({ kind: "Service", name }));
+  const spec = { targetRefs, onUnhealthy: "CloseConnections" };
+  const policy = {
+    apiVersion: "grapevine.dev/v1",
+    kind: "ServicePolicy",
+    metadata: { name: "p" },
+    spec,
+  };
+  const answer = JSON.stringify(
+    await fleet.api(agent, "PUT", "/v1/policies", { objects: [policy] }),
+  );
+  expect(answer).toMatch(/NoHealthCheck[^"]*default\/plain/);
+  expect(answer).not.toMatch(/default\/checked|UnknownToAgents/);
+});
+
 describe.skipIf(isMissing("openssl"))("a listener with ECDSA and RSA certificates", () => {
   const KEYS = { ec: ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"], rsa: ["rsa:2048"] };
   let port = 0;
+  let mixedPort = 0;
 
   function issue(name: string, type: keyof typeof KEYS, issuer?: string, host?: string): void {
     const signer = issuer === undefined ? [] : ["-CA", `${issuer}.crt`, "-CAkey", `${issuer}.key`];
@@ -134,6 +160,7 @@ describe.skipIf(isMissing("openssl"))("a listener with ECDSA and RSA certificate
 
   beforeAll(async () => {
     port = await freePort();
+    mixedPort = await freePort();
     issue("root", "ec");
     const secrets = [
       secret("shop-ec", "ec", "shop.example.org"),
@@ -142,7 +169,14 @@ describe.skipIf(isMissing("openssl"))("a listener with ECDSA and RSA certificate
       secret("shop-rsa", "rsa", "shop.example.org"),
     ];
     const tls = { certificateRefs: secrets.map(({ metadata }) => metadata) };
-    const listeners = [{ name: "https", port, protocol: "HTTPS", tls }];
+    secrets.push(secret("wild-rsa", "rsa", "*.example.org"));
+    const mixed = {
+      certificateRefs: ["shop-ec", "other-rsa", "wild-rsa"].map((name) => ({ name })),
+    };
+    const listeners = [
+      { name: "https", port, protocol: "HTTPS", tls },
+      { name: "mixed", port: mixedPort, protocol: "HTTPS", tls: mixed },
+    ];
     const spec = { gatewayClassName: "mesh", addresses: [{ value: "127.0.0.1" }], listeners };
     const apiVersion = "gateway.networking.k8s.io/v1";
     const objects = [...secrets, { apiVersion, kind: "Gateway", metadata: { name: "edge" }, spec }];
@@ -161,5 +195,10 @@ describe.skipIf(isMissing("openssl"))("a listener with ECDSA and RSA certificate
     ["www.example.org", { sigalgs: "rsa_pss_rsae_sha256:ecdsa_secp256r1_sha256" }, "wild-ec"],
   ])("serves a client of %j with %j", async (host, options, expected) => {
     expect(await offered(host, options)).toBe(expected);
+  });
+
+  it("offers a client without SNI the wildcard that covers the first certificate's name", async () => {
+    expect(await offered("", { port: mixedPort, sigalgs: "rsa_pss_rsae_sha256" })).toBe("wild-rsa");
+    expect(await offered("", { port: mixedPort })).toBe("shop-ec");
   });
 });
