@@ -3,8 +3,9 @@
  * TypeScript sources, which Node does not run from node_modules.
  */
 import { execFileSync } from "node:child_process";
-import { chmodSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { gunzipSync } from "node:zlib";
 import manifest from "../../package.json" with { type: "json" };
 import { MESH_JSON_SCHEMA } from "../../rehearsal/files/mesh-schema.ts";
 import { stageManual } from "../manual.ts";
@@ -71,7 +72,15 @@ function writeJson(file: string, value: object): void {
 export function packNpmPackage(folder: string, destination: string): string {
   const args = ["pack", `./${folder}`, "--pack-destination", destination, "--json"];
   const [packed] = JSON.parse(execFileSync("npm", args, { encoding: "utf8" }));
-  return join(destination, packed.filename);
+  const tarball = join(destination, packed.filename);
+  recompress(tarball);
+  return tarball;
+}
+
+/** Node's zlib, which npm uses, is tuned for speed: its result is 4% larger than that of gzip. */
+function recompress(tarball: string): void {
+  const input = gunzipSync(readFileSync(tarball));
+  writeFileSync(tarball, execFileSync("gzip", ["-9n"], { input, maxBuffer: 2 * input.length }));
 }
 
 function publishedManifest() {
