@@ -26,8 +26,8 @@ export const command: Command = {
   summary: "show whether the mesh is healthy, and the state of the agent",
   details:
     "Queries all agents, which takes a second at most. Each finding shows what is wrong, since " +
-    "when (UTC), and what to do. With --fail-on, the exit code is 1 if there is a finding of " +
-    "that level or above.",
+    "when (UTC), and what to do. With --fail-on, the exit code is 1 if the verdict has " +
+    "that level or above: through a finding, or through the errors that clients see.",
   positionals: [],
   flags: [
     {
