@@ -38,11 +38,11 @@ function fileUnder(heading: string): string {
   return /```yaml\n([\s\S]*?)```/.exec(section)?.[1] ?? "";
 }
 
-async function apply(text: string): Promise<void> {
+async function apply(text: string, warning: unknown = ""): Promise<void> {
   const file = join(fleet.directory, "policy.yaml");
   writeFileSync(file, text);
   const { code, stderr } = await fleet.command(agent, ["policy", "apply", "-f", file]);
-  expect([code, stderr]).toEqual([0, ""]);
+  expect([code, stderr]).toEqual([0, warning]);
   seen.length = 0;
 }
 
@@ -143,7 +143,8 @@ it("gRPC", async () => {
 
 it("access", async () => {
   const text = fileUnder("Access");
-  await apply(text);
+  // This service has no port for metrics.
+  await apply(text, expect.stringMatching(/^[^\n]*PortNotFound[^\n]*port 9090[^\n]*\n$/));
   const statuses = async (workload: string) => {
     const { proxy } = (await fleet.api(agent, "PUT", `/v1/workloads/${workload}`)) as WorkloadShape;
     const { username, password } = new URL(proxy ?? "");

@@ -40,6 +40,7 @@ const CONDITION: Condition = {
   breakers: [{ service: "default/web", instance: "web-c", state: "open" }],
   waiting: [{ agent: "c", count: 2 }],
   concerns: [],
+  failedChecks: [],
   actorHosts: [
     {
       service: "default/actor--cart",
