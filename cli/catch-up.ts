@@ -13,13 +13,19 @@ export async function catchUpWith(
 ): Promise<CatchUp> {
   const { catchUp } = await import("../transport/identity/catch-up.ts");
   const learnt = catchUp(dir, passphrase, file);
-  const { certificates, revocations, isRootOutdated } = learnt;
+  const { certificates, revocations, recertified, isRootOutdated } = learnt;
   const lacked = [
     ...(revocations === 0 ? [] : [plural(revocations, "revocation")]),
     ...(certificates.length === 0 ? [] : [`the newest certificates of ${certificates.join(", ")}`]),
   ];
   if (lacked.length > 0) {
     warn(call, [`${dir} is an older copy of the authority; added ${lacked.join(" and ")}`]);
+  }
+  if (recertified.length > 0) {
+    warn(call, [
+      `${dir} had certified ${recertified.join(", ")} without knowing of a revocation; its list ` +
+        'now has those certificates, too. Apply it with "grapevine revoke"',
+    ]);
   }
   if (isRootOutdated) {
     warn(call, [

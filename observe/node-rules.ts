@@ -60,13 +60,19 @@ function gone(node: KnownNode, facts: Facts): Finding | undefined {
   );
   const loss = lost.length === 0 ? "" : `${listNames([...new Set(lost)])} went down with it. `;
   if (node.revoked) {
+    const isPartial = [...facts.parts.values()].some(
+      ({ condition, missed }) => missed === 0 && condition?.trust?.olderAgents?.length,
+    );
+    const refusal = isPartial
+      ? "Agents of an earlier release may still accept it."
+      : "The other nodes refuse its certificate.";
     return {
       ...aboutNode("revoked_node", name),
       level: "warning",
       since,
       title: `Node ${name} is revoked`,
       brief: `${name}: revoked`,
-      reason: `${loss}The other nodes refuse its certificate.`,
+      reason: loss + refusal,
       remedy: `Start it with a new identity; if the host is gone for good: grapevine forget ${name}`,
     };
   }

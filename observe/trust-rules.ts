@@ -88,9 +88,9 @@ function unenforced(reports: readonly Report[], { at }: Facts): Finding[] {
       since: at,
       title: `${listNames(names)} ${names.length === 1 ? "accepts" : "accept"} revoked certificates`,
       brief: "revocations not enforced",
-      reason: `An earlier release runs on ${listNames(names, NAMED_MAX)}. It replaces its revocations with each newer list, and the newest one is incomplete, perhaps because the authority was restored from a backup.`,
+      reason: `An earlier release runs on ${listNames(names, NAMED_MAX)}. It enforces only the serials in the newest list, which lacks a revoked host's, perhaps because the authority was restored from a backup.`,
       remedy:
-        "Upgrade them, or sign a complete list: grapevine identity export --all -o fleet.crt, then grapevine ca revoke --from fleet.crt, then grapevine revoke",
+        "Upgrade them, or sign a complete list: grapevine identity export --all -o fleet.crt, then grapevine ca revoke --from fleet.crt in the restored directory, then grapevine revoke",
     },
   ];
 }

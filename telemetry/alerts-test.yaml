@@ -25,7 +25,9 @@ tests:
       - { series: 'grapevine_certificate_lifetime_seconds{instance="a"}', values: '86400x80' }
       - { series: 'grapevine_findings{rule="no_issuer",instance="a"}', values: '0x20 1x60' }
       - { series: 'grapevine_findings{rule="forging_node",instance="a"}', values: '0x20 1x60' }
+      - { series: 'grapevine_findings{rule="partial_revocations",instance="a"}', values: '0x20 1x60' }
     alert_rule_test:
+      - { eval_time: 4m, alertname: GrapevineRevocationIgnored }
       - { eval_time: 4m, alertname: GrapevineInstanceFailing }
       - { eval_time: 4m, alertname: GrapevineInstanceSlow }
       - { eval_time: 4m, alertname: GrapevineNodeDead }
@@ -117,6 +119,11 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page }
             exp_annotations: { summary: 'a member sends bad signatures: grapevine status names it' }
+      - eval_time: 15m
+        alertname: GrapevineRevocationIgnored
+        exp_alerts:
+          - exp_labels: { severity: page }
+            exp_annotations: { summary: 'agents of an earlier release accept revoked certificates: grapevine status names them' }
       - eval_time: 15m
         alertname: GrapevineServiceFailing
         exp_alerts:

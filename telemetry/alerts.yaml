@@ -140,6 +140,12 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'a member sends bad signatures: grapevine status names it'
+      - alert: GrapevineRevocationIgnored
+        expr: max(grapevine_findings{rule="partial_revocations"}) > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: 'agents of an earlier release accept revoked certificates: grapevine status names them'
       - alert: GrapevineEventLoopSlow
         expr: nodejs_eventloop_lag_p99_seconds{job="grapevine"} > 0.1
         for: 5m

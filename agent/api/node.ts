@@ -149,7 +149,7 @@ export interface LocalNode {
   /** Accepts a signed list of revoked certificates. Rejects with `forbidden`. */
   revoke(list: Uint8Array): Promise<RevocationEffect>;
   /** Forgets a dead or left member, by name or id; throws `not_found` or `conflict`. */
-  forget(member: string): Promise<{ readonly id: NodeId; readonly name: string }>;
+  forget(member: string): Promise<Forgotten>;
 
   /**
    * Takes a place out of service; resolves after draining, with the number of requests still in
@@ -184,4 +184,11 @@ export interface LocalNode {
   /** The newest records, newest first. */
   records(last: number): readonly DecisionRecord[];
   record(id: string): DecisionRecord | undefined;
+}
+
+export interface Forgotten {
+  readonly id: NodeId;
+  readonly name: string;
+  /** The members of the same name that remain, if there are any. */
+  readonly namesakes?: readonly { readonly id: NodeId; readonly state: string }[];
 }

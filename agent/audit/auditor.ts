@@ -62,6 +62,11 @@ export class Auditor {
     this.#awaitMinute();
   }
 
+  /** Records this run at once, so that a crash in its first minute does not pass for a restore. */
+  onJoined(): void {
+    this.#noteMembers();
+  }
+
   onVerdict(report: AccessReport): void {
     this.usage.onVerdict(report);
     this.#denials.onVerdict(report);
@@ -78,7 +83,7 @@ export class Auditor {
     peer: NodeId,
     fields: Record<string, unknown>,
   ): Promise<Uint8Array> | Uint8Array | undefined {
-    return this.#witnesses.answer(peer, fields) ?? this.totals.answer(fields);
+    return this.#witnesses.answer(peer, fields) ?? this.totals.answer(peer, fields);
   }
 
   /** Signs the last line, and has other agents keep that. Rejects with `storage_failed`. */

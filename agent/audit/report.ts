@@ -46,9 +46,8 @@ export function composeAuditReport(
   const starts = evidence.flatMap(({ since }) => since || []).sort();
   const limits = own.filter(isDataPolicy).flatMap(regionLimitOf);
   const isComplete = evidence.every(({ problem }) => problem === "");
-  const unjudged = isComplete
-    ? []
-    : calls.filter((call) => call.sent > call.admitted + call.refused);
+  // Also in a complete report, because not every loss of totals can be noticed.
+  const unjudged = calls.filter((call) => call.sent > call.admitted + call.refused);
   const access = new AccessTable(documents);
   return {
     version: FORMAT_VERSION,

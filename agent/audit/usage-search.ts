@@ -7,7 +7,13 @@ import type { NodeId } from "../../core/types.ts";
 import type { MemberView } from "../../core/view.ts";
 import { nameOfMember } from "../../observe/surroundings.ts";
 import { type Asker, ask, forEachPeer, peersOf } from "../observe/ask.ts";
-import { type Attendance, type Attendee, readAttendees } from "./attendance.ts";
+import {
+  type Attendance,
+  type Attendee,
+  RUN_STEP_MS,
+  type Run,
+  readAttendees,
+} from "./attendance.ts";
 import {
   DAY_MS,
   formatDay,
@@ -40,6 +46,16 @@ export interface AgentUsage {
   readonly gap?: string | undefined;
 }
 
+/** What agents remember of each other, as far as one search has learned it. */
+interface Memories {
+  /** By this agent; for former members, by any. */
+  readonly attendees: Map<NodeId, Attendee>;
+  /** What each peer remembers of itself. */
+  readonly selves: Map<NodeId, Attendee>;
+  /** What peers remember of this agent. */
+  readonly ofAsker: Attendee[];
+}
+
 export class UsageSearch {
   readonly #asker: Asker;
   readonly #usage: Usage;
@@ -56,17 +72,25 @@ export class UsageSearch {
     const view = this.#asker.view();
     const answers = new Map<string, UsageTotals | string>([[view.self, this.#own(question)]]);
     const attendees = new Map(this.#attendees(question.days).map((each) => [each.id, each]));
+    const memories: Memories = { attendees, selves: new Map(), ofAsker: [] };
     await forEachPeer(peersOf(view).peers, async (peer) => {
-      answers.set(peer.id, await this.#askPeer(peer, question, attendees));
+      answers.set(peer.id, await this.#askPeer(peer, question, memories));
     });
     const absence = ({ state }: MemberView) =>
       state === "dead" ? "it is dead" : state === "left" ? "it has left" : "it was not asked";
+    const today = Math.floor(this.#asker.clock.wall() / DAY_MS);
+    const periodStart = (today - question.days + 1) * DAY_MS;
     const present = [...view.members.values()].map((member): AgentUsage => {
       const totals = answers.get(member.id) ?? absence(member);
+      const seen = attendees.get(member.id);
+      const isSelf = member.id === view.self;
+      const own = isSelf ? seen : memories.selves.get(member.id);
+      const runs = isSelf ? memories.ofAsker.flatMap((each) => each.runs) : (seen?.runs ?? []);
+      const inPeriod = runs.filter(([, , until]) => until >= periodStart);
       return {
         agent: nameOfMember(member),
         totals,
-        gap: findGap(totals, attendees.get(member.id)),
+        gap: findGap(totals, seen) ?? findLostRun(totals, own?.runs ?? [], inPeriod),
       };
     });
     const former = [...attendees.values()]
@@ -79,18 +103,23 @@ export class UsageSearch {
   }
 
   /** The answer to another agent; undefined if it asks for something else. */
-  answer({ kind, days, namespace, after }: Record<string, unknown>): Uint8Array | undefined {
+  answer(
+    peer: NodeId,
+    { kind, days, namespace, after }: Record<string, unknown>,
+  ): Uint8Array | undefined {
     if (kind !== KIND || !isWhole(days, USAGE_DAYS_MAX)) return undefined;
     if (typeof namespace !== "string" || !isWhole(after, PAGE_ROWS * PAGES_MAX)) return undefined;
     // New rows come last, so the pages fit together although requests go on.
     const { rows, ...period } = this.#own({ days, namespace });
     const hasMore = rows.length > after + PAGE_ROWS;
-    const { members } = this.#asker.view();
-    const former = this.#attendees(days)
+    const { members, self } = this.#asker.view();
+    const attendees = this.#attendees(days);
+    const both = attendees.filter(({ id }) => !hasMore && (id === self || id === peer));
+    const former = attendees
       .filter(({ id }) => !members.has(id))
       .slice(0, hasMore ? 0 : FORMER_MAX)
-      .map((each) => ({ ...each, days: each.days.slice(-1) }));
-    return encode({ ...period, rows: rows.slice(after, after + PAGE_ROWS), hasMore, former });
+      .map((each) => ({ ...each, days: each.days.slice(-1), runs: [] }));
+    return encode({ ...period, rows: rows.slice(after, after + PAGE_ROWS), hasMore, former, both });
   }
 
   #attendees(days: number): Attendee[] {
@@ -107,11 +136,11 @@ export class UsageSearch {
     return { ...totals, rows };
   }
 
-  /** Adds the former members that the peer remembers to `attendees`. */
+  /** Adds what the peer remembers to the memories. */
   async #askPeer(
     peer: MemberView,
     question: UsageQuestion,
-    attendees: Map<NodeId, Attendee>,
+    { attendees, selves, ofAsker }: Memories,
   ): Promise<UsageTotals | string> {
     const all: UsageRow[] = [];
     for (let page = 0; page < PAGES_MAX; page += 1) {
@@ -123,13 +152,17 @@ export class UsageSearch {
       });
       if (reply === undefined) return isUnknown ? "its version keeps no totals" : why;
       const fields = decode(reply);
-      const { since, days, dropped, rows, hasMore, former } = isRecord(fields) ? fields : {};
+      const { since, days, dropped, rows, hasMore, former, both } = isRecord(fields) ? fields : {};
       const isDated = isWhole(since, UNIX_MS_MAX) && isWhole(days, USAGE_DAYS_MAX);
       if (!isDated || !isWhole(dropped, Number.MAX_SAFE_INTEGER) || !Array.isArray(rows)) {
         return "its answer is malformed";
       }
       for (const each of readAttendees(former).slice(0, FORMER_MAX)) {
         if (!attendees.has(each.id)) attendees.set(each.id, each);
+      }
+      for (const each of readAttendees(both).slice(0, 2)) {
+        if (each.id === peer.id) selves.set(each.id, each);
+        else if (each.id === this.#asker.view().self) ofAsker.push(each);
       }
       all.push(...readRows(rows.slice(0, PAGE_ROWS)));
       if (hasMore !== true) return { since, days, dropped, rows: all };
@@ -147,4 +180,22 @@ function findGap(totals: UsageTotals | string, seen: Attendee | undefined): stri
   }
   if (totals.days + 1 >= seen.days.length) return undefined;
   return `it has totals for ${totals.days} of the ${seen.days.length} days on which it was a member`;
+}
+
+/** Compares the runs that an agent remembers of itself with those that others have seen. */
+function findLostRun(
+  totals: UsageTotals | string,
+  own: readonly Run[],
+  seen: readonly Run[],
+): string | undefined {
+  const [firstEpoch] = own[0] ?? [];
+  if (typeof totals === "string" || firstEpoch === undefined) return undefined;
+  const lost = seen.find(([epoch, from, until]) => {
+    // An earlier release has kept totals but no runs, and old runs are forgotten.
+    if (epoch < firstEpoch) return totals.since >= firstEpoch;
+    const kept = own.find((run) => run[0] === epoch);
+    return kept === undefined || until - from > kept[2] - kept[1] + 2 * RUN_STEP_MS;
+  });
+  if (lost === undefined) return undefined;
+  return `it lacks totals of its run from ${formatUtc(lost[1])}; its data directory may have been restored or lost`;
 }

@@ -2,11 +2,10 @@
 import { GrapevineError } from "../../core/errors.ts";
 import { readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { WallMillis } from "../../core/types.ts";
-import type { MemberView } from "../../core/view.ts";
 import { Standings } from "../../observe/standing.ts";
 import { loadSodium } from "../../transport/crypto/sodium.ts";
 import { preferredCipher } from "../../transport/link/link-transport.ts";
-import type { LocalNode, NodeStatus } from "../api/node.ts";
+import type { Forgotten, LocalNode, NodeStatus } from "../api/node.ts";
 import type { OutOfService } from "../registrations/maintenance.ts";
 import { VERSION } from "../version.ts";
 import type { Agent } from "./agent.ts";
@@ -186,11 +185,14 @@ function nameOf({ service, instance }: OutOfService): string {
   return service === null ? "this host" : `${service}/${instance}`;
 }
 
-function forget(agent: Agent, wanted: string): Pick<MemberView, "id" | "name"> {
+function forget(agent: Agent, wanted: string): Forgotten {
   const { node } = agent.parts;
   const { id, name } = findForgettable(node.view(), wanted);
   if (!node.forget(id)) throw new GrapevineError("conflict", `${name} has just returned`);
-  return { id, name };
+  const namesakes = [...node.view().members.values()]
+    .filter((member) => member.name === name && member.id !== id)
+    .map((member) => ({ id: member.id, state: member.state }));
+  return { id, name, ...(namesakes.length > 0 && { namesakes }) };
 }
 
 function closedPortsOf({ names, forwards, gateways }: AgentParts): NodeStatus["closedPorts"] {

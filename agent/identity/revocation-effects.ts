@@ -1,5 +1,11 @@
 /** Whom lists of revoked certificates affect, and which members cannot enforce them all. */
-import { isRevokedAt, readKeptCertificate, rootOf } from "../../core/trust/certificate.ts";
+import { shortId } from "../../core/names.ts";
+import {
+  type Certificate,
+  isRevokedAt,
+  readKeptCertificate,
+  rootOf,
+} from "../../core/trust/certificate.ts";
 import {
   isKeyEntry,
   missingFrom,
@@ -17,7 +23,7 @@ type Mesh = Pick<KnownMesh, "members" | "documentOf">;
 export interface RevocationEffect {
   /** False if the lists in force made this one redundant. */
   readonly isNew: boolean;
-  /** The known members that the list revokes, and those of them that were not revoked before. */
+  /** The known members that the list revokes, and those of them that were not revoked before. A shared name has the end of the id after it. */
   readonly members: readonly string[];
   readonly newlyRevoked: readonly string[];
   /** The number of its revocations that were not in force before. */
@@ -57,19 +63,35 @@ export function effectOf(
       bytes !== undefined && typeof credentials.judgeIssuer(member, bytes, latest) === "object"
     );
   };
+  const labelOf = ({ name, peer }: Certificate) =>
+    names.indexOf(name) === names.lastIndexOf(name) ? name : `${name} (${shortId(peer)})`;
   const prefix = nameEntry("");
+  // The authority revokes a name and its own certificates for that name at the same instant.
+  const isCertified = (at: number) =>
+    added.some(({ serial, revokedAt }) => revokedAt === at && !serial.startsWith(prefix));
   return {
-    members: members.map(({ name }) => name).sort(),
-    newlyRevoked: members.flatMap((each) => (former.has(each) ? [] : each.name)).sort(),
+    members: members.map(labelOf).sort(),
+    newlyRevoked: members.flatMap((each) => (former.has(each) ? [] : labelOf(each))).sort(),
     added: countRevocations(added),
     unknownNames: added
-      .flatMap(({ serial }) => (serial.startsWith(prefix) ? serial.slice(prefix.length) : []))
-      .filter((name) => !names.includes(name))
-      .map((name) => ({ name, similar: closest(name, names) ?? null })),
+      .filter(({ serial }) => serial.startsWith(prefix))
+      .map(({ serial, revokedAt }) => ({ name: serial.slice(prefix.length), revokedAt }))
+      .filter(({ name }) => !names.includes(name))
+      .map(({ name, revokedAt }) => ({
+        name,
+        similar: isCertified(revokedAt) ? null : findMisspelled(name, names),
+      })),
     lacking: countRevocations(missingFrom(list, before, wall)),
     validIssuers: members.flatMap(({ peer, name }) => (isIssuer(peer) ? name : [])).sort(),
     olderAgents: findOlderAgents(mesh, credentials, wall),
   };
+}
+
+/** A host with another number is a sibling, and revoking it by mistake does harm. */
+function findMisspelled(name: string, names: readonly string[]): string | null {
+  const numbersOf = (text: string) => text.match(/\d+/g)?.map(Number).join();
+  const candidates = names.filter((each) => numbersOf(each) === numbersOf(name));
+  return closest(name, candidates) ?? null;
 }
 
 export function countRevocations(entries: readonly RevokedCertificate[]): number {
@@ -77,8 +99,8 @@ export function countRevocations(entries: readonly RevokedCertificate[]): number
 }
 
 /**
- * The live members that enforce only each root's newest list, and know no entries for keys, if they
- * therefore accept something that is revoked.
+ * The live members that enforce only each root's newest list, and apply no entries for keys or
+ * names to the authority's own certificates, if they therefore accept something that is revoked.
  */
 export function findOlderAgents(mesh: Mesh, credentials: Credentials, wall: number): string[] {
   const { revocations, roots } = credentials;
@@ -97,8 +119,15 @@ export function findOlderAgents(mesh: Mesh, credentials: Credentials, wall: numb
   const isPartial = (root: NodeId) =>
     countRevocations(missingFrom({ entries: entriesOf(root) }, revocations.entries(root), wall)) >
     0;
-  const isOverlooked = certificatesOf(mesh).some(
-    (each) => isRevoked(each.peer) && !isRevokedAt(each, lookupOf(entriesOf(rootOf(each))), wall),
+  const lookups = new Map(roots.current.map((root) => [root, lookupOf(entriesOf(root))]));
+  const isAccepted = (certificate: Certificate) => {
+    const lookup = lookups.get(rootOf(certificate));
+    if (lookup === undefined || certificate.notAfter <= wall) return false;
+    return !isRevokedAt({ ...certificate, overrides: undefined }, lookup, wall);
+  };
+  // A certificate that this agent has refused from the start is in none of its documents.
+  const isOverlooked = [...certificatesOf(mesh), ...credentials.refused()].some(
+    (each) => isRevokedAt(each, revocations, wall, roots.current) && isAccepted(each),
   );
   return isOverlooked || roots.current.some(isPartial) ? older.map(({ name }) => name).sort() : [];
 }

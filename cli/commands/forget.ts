@@ -1,4 +1,7 @@
 /** `grapevine forget`: removes a member that will not return. */
+import type { Forgotten } from "../../agent/api/node.ts";
+import { shortId } from "../../core/names.ts";
+import { warn } from "../authority.ts";
 import type { Command } from "../command.ts";
 import { print } from "../output.ts";
 
@@ -14,7 +17,13 @@ export const command: Command = {
   async run(call) {
     const [member = ""] = call.positionals;
     const path = `/v1/members/${encodeURIComponent(member)}`;
-    const forgotten = await call.agent().request("DELETE", path);
-    return print(call, forgotten, () => `forgot ${member}\n`);
+    const forgotten = (await call.agent().request("DELETE", path)) as Forgotten;
+    const { id, name, namesakes = [] } = forgotten;
+    warn(
+      call,
+      namesakes.map((other) => `another member is named ${name}: ${shortId(other.id)}`),
+    );
+    const which = namesakes.length === 0 ? member : `${name} (${shortId(id)})`;
+    return print(call, forgotten, () => `forgot ${which}\n`);
   },
 };

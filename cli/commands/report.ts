@@ -73,8 +73,9 @@ export const command: Command = {
       timeoutMs: TIMEOUT_MS,
     })) as Report;
     const { namespace, regions, signers } = report;
-    if (namespace !== "" && regions.length + signers.length === 0) {
-      warn(call, `the namespace ${namespace} has no service and no policy`);
+    if (namespace !== "" && regions.length === 0) {
+      const lack = signers.length === 0 ? "and no policy" : "with instances, only policies";
+      warn(call, `the namespace ${namespace} has no service ${lack}`);
     }
     const text = render(report, format, wanted);
     if (path === undefined) terminal.out(text);

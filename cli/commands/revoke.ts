@@ -91,8 +91,8 @@ function warningsOf(answer: Answer): string[] {
   }
   if (olderAgents.length > 0) {
     warnings.push(
-      "these agents run a release that enforces only the newest list, and so accept revoked " +
-        `certificates: ${listNames(olderAgents, NAMED_MAX)}`,
+      "these agents run a release that enforces only part of the revocations, and so accept " +
+        `revoked certificates: ${listNames(olderAgents, NAMED_MAX)}`,
     );
   }
   return warnings;

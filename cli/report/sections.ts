@@ -134,7 +134,7 @@ export function describePeriod({ period, evidence }: Report): string {
   const gaps =
     missing.length === 0
       ? ""
-      : ` Totals of ${listNames(missing)} are missing, so a permission may wrongly appear unused.`;
+      : ` Totals of ${listNames([...new Set(missing)])} are missing, so a permission may wrongly appear unused.`;
   return `The evidence covers ${from} to ${until}.${later}${gaps}`;
 }
 

@@ -72,8 +72,9 @@ export interface Certificate {
   /** Lower-case hex, unique per authority; revocation names it. */
   readonly serial: string;
   /**
-   * Set if the authority has signed it although it knew of a revocation of the key: the time of that
-   * revocation. A restored copy of the authority does not know, and so cannot readmit the host.
+   * The time of the latest revocation of the name that the authority knew when it signed, or 0. A
+   * restored copy does not know the later ones, and so cannot readmit the name. Absent if an issuer
+   * has signed it, or an earlier release, whose certificates no revocation of a name affects.
    */
   readonly overrides?: number | undefined;
   /** Set if an issuer has signed it. */
@@ -130,11 +131,12 @@ export function isRevokedAt(
   wall: number,
   roots: readonly NodeId[] = [],
 ): boolean {
-  const { authority, serial, peer, name, overrides = -1, delegation } = certificate;
+  const { authority, serial, peer, name, overrides, delegation } = certificate;
   if (delegation === undefined) {
     return (
       revocations.has(authority, serial, wall) ||
-      revocations.has(authority, keyEntry(peer), wall, overrides + 1)
+      revocations.has(authority, keyEntry(peer), wall) ||
+      (overrides !== undefined && revocations.has(authority, nameEntry(name), wall, overrides + 1))
     );
   }
   const origins = [delegation.origin, delegation.issuer.key, ...delegation.via];

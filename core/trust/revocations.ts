@@ -35,7 +35,7 @@ export interface RevocationList {
   readonly entries: readonly RevokedCertificate[];
 }
 
-/** Stands for all certificates that issuers have signed for a name. */
+/** Stands for all certificates of a name, except those that were granted in spite of this entry. */
 export function nameEntry(name: string): string {
   return `@${name}`;
 }

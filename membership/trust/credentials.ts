@@ -16,6 +16,8 @@ import { Revocations } from "../../core/trust/revocations.ts";
 import { Roots } from "../../core/trust/roots.ts";
 import type { NodeId, WallMillis } from "../../core/types.ts";
 
+const REFUSED_MAX = 256;
+
 /** What a node has received since it was given its identity. */
 export interface StoredCredentials {
   readonly certificate: Uint8Array | undefined;
@@ -40,6 +42,7 @@ export class Credentials {
   issuer: Uint8Array | undefined;
   #given: GivenCredentials;
   #roots: Roots;
+  readonly #refused = new Map<NodeId, Certificate>();
 
   constructor(
     node: Pick<Credentials, "self" | "trustDomain" | "verifier">,
@@ -105,7 +108,14 @@ export class Credentials {
 
   /** Whether the certificate admits a member now. */
   judge(peer: NodeId, bytes: Uint8Array, wall: WallMillis): CertificateVerdict {
-    return checkCertificate(bytes, { ...this.#expectation(wall), peer });
+    const verdict = checkCertificate(bytes, { ...this.#expectation(wall), peer });
+    if (!verdict.ok && verdict.code === "revoked") this.#noteRefused(bytes);
+    return verdict;
+  }
+
+  /** The newest genuine certificate of each key that `judge` has found revoked. */
+  refused(): readonly Certificate[] {
+    return [...this.#refused.values()];
   }
 
   /** Whether it was valid when something was signed with it, perhaps under a root of that time. */
@@ -128,6 +138,16 @@ export class Credentials {
   judgeIssuer(key: NodeId, bytes: Uint8Array, wall: WallMillis): IssuerCertificate | string {
     const issuer = checkIssuer(bytes, this.#expectation(wall));
     return typeof issuer === "string" || issuer.key === key ? issuer : "it is for another key";
+  }
+
+  #noteRefused(bytes: Uint8Array): void {
+    const certificate = readCertificate(bytes);
+    if (certificate === undefined) return;
+    const known = this.#refused.get(certificate.peer);
+    if (known !== undefined && !isNewer(certificate, known)) return;
+    this.#refused.set(certificate.peer, certificate);
+    const [oldest] = this.#refused.keys();
+    if (this.#refused.size > REFUSED_MAX) this.#refused.delete(oldest as NodeId);
   }
 
   #expectation(wall: WallMillis) {

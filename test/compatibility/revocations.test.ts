@@ -59,3 +59,37 @@ it("names the agents that a restored authority makes forget a revocation", async
   );
   expect(hosts.logOf("old") + hosts.logOf("new")).not.toContain("refused a message");
 });
+
+it("names the agents that accept a revoked host which a restored authority has renewed", async () => {
+  await using hosts = new TrustedHosts();
+  await hosts.run(OPERATOR, "ca init ./ca --trust-domain example.org");
+  for (const name of ["new", "old", "a"]) {
+    await hosts.run(OPERATOR, `ca issue --ca ./ca --name ${name} --services none -o ${name}.id`);
+  }
+  const join = (member: string) => `--join ${hosts.addressOf(member)}`;
+  await hosts.start("new", "--identity new.id");
+  await hosts.start("old", `--identity old.id ${join("new")}`, {}, RELEASE?.command);
+  hosts.copy("ca", "backup");
+  await hosts.run(OPERATOR, "ca revoke --name a");
+  await hosts.run("new", LIST);
+  hosts.copy("backup", "ca");
+  await hosts.run(OPERATOR, "ca issue --ca ./ca --renew a.id");
+  await hosts.start("a", `--identity a.id ${join("old")}`);
+  const isNamed = (findings: string) => findings.includes("old accepts revoked certificates");
+  await until("a finding names it", () => hosts.findings("new"), isNamed);
+
+  await hosts.run("new", "identity export --all -o fleet.crt");
+  await hosts.run(OPERATOR, "ca revoke --from fleet.crt");
+  await hosts.run("new", LIST);
+  await hosts.stop("a");
+  await until(
+    "the earlier release refuses it",
+    () => hosts.attempt("a", `agent --check --bind 127.0.0.1:0 --identity a.id ${join("old")}`),
+    ({ text }) => text.includes("was revoked"),
+  );
+  await until(
+    "the finding ends",
+    () => hosts.findings("new"),
+    (findings) => !isNamed(findings),
+  );
+});

@@ -1,6 +1,6 @@
 /** What hits nothing is not shown as success, and what is not known is not shown as fine. */
 import { execFileSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Report } from "../../agent/audit/report.ts";
 import { OPERATOR, TrustedHosts, until } from "./trusted-hosts.ts";
@@ -64,6 +64,8 @@ it("a policy for a namespace without services says so", async () => {
   ];
   expect((await apply(...policies)).match(/warning: .*namespace shpo/g)).toHaveLength(2);
   expect((await hosts.run("main", "policy get")).match(/shpo.*TargetNotFound/g)).toHaveLength(2);
+  const report = await hosts.attempt("main", "report --namespace shpo --section unused");
+  expect(report.text).toContain("shpo has no service");
   await apply({
     apiVersion: "v1",
     kind: "Service",
@@ -156,3 +158,42 @@ function createCertificate(fromDays: number, toDays: number) {
   const read = (name: string) => readFileSync(hosts.pathOf(name), "utf8");
   return { "tls.crt": read("tls.crt"), "tls.key": read("tls.key") };
 }
+
+it.each(["restored", "lost"])(
+  "a report is incomplete once a data directory is %s",
+  async (fate) => {
+    await using mesh = new TrustedHosts();
+    const args = `--identity web.id --join ${mesh.addressOf("main")}`;
+    await mesh.run(OPERATOR, "ca init ./ca --trust-domain example.org");
+    await mesh.run(OPERATOR, "ca issue --ca ./ca --name web --any-service -o web.id");
+    await mesh.certify("main", "--any-service --policies */*");
+    const policy = own("AccessPolicy", "shop", { allow: [{ from: ["node:main", "shop/idle"] }] });
+    writeFileSync(mesh.pathOf("policy.json"), JSON.stringify(policy));
+    await mesh.run("main", "policy apply -f policy.json");
+    const reportOn = (host: string) =>
+      until(
+        "both agents answer",
+        () => mesh.get<Report>(host, "/v1/report"),
+        ({ evidence }) => evidence.filter(({ since }) => since !== "").length === 2,
+      );
+    await mesh.start("web", args);
+    await reportOn("main");
+    await mesh.stop("web");
+    mesh.copy("web.data", "backup");
+    await mesh.start("web", args);
+    await mesh.serve("web");
+    await until(
+      "a call",
+      () => mesh.call("main"),
+      (result) => result === "200 web",
+    );
+    for (const host of ["main", "web"]) expect((await reportOn(host)).isComplete).toBe(true);
+
+    await mesh.stop("web");
+    if (fate === "restored") mesh.copy("backup", "web.data");
+    else rmSync(mesh.pathOf("web.data"), { recursive: true });
+    await mesh.start("web", args);
+    for (const host of ["main", "web"]) expect((await reportOn(host)).isComplete).toBe(false);
+    expect((await reportOn("main")).unused).toMatchObject([{ from: "shop/idle" }]);
+  },
+);

@@ -2,8 +2,10 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { expect, it } from "vitest";
+import { beforeAll, expect, it } from "vitest";
 import { connect, defineActor, withOptions } from "../../index.ts";
+import { MESH_RELEASES } from "../compatibility/releases.ts";
+import { setup as buildReleases } from "../compatibility/setup/main.ts";
 import { type AgentProcess, eventually, Fleet, freePort, get } from "../integration/fleet.ts";
 import { Prometheus, shippedAlerts } from "../integration/prometheus.ts";
 import { isMissing } from "../programs/programs.ts";
@@ -12,6 +14,9 @@ import { OPERATOR, TrustedHosts } from "./trusted-hosts.ts";
 
 const WITHIN_MS = 40_000;
 const PASSPHRASE = { GRAPEVINE_CA_PASSPHRASE: "only for this test" };
+
+// One alert is about agents of earlier releases.
+beforeAll(buildReleases, 300_000);
 
 interface Behaviour {
   readonly status?: number;
@@ -208,6 +213,26 @@ const CASES: Readonly<Record<string, Case>> = {
       await hosts.run(OPERATOR, "ca issue --ca ./ca --name victim --services none -o victim.id");
       await hosts.start("victim", "--identity victim.id", scene.env);
       await scene.stack.use(await forgerOf(hosts, "victim")).flood(2_000);
+    },
+  },
+  GrapevineRevocationIgnored: {
+    async cause(scene) {
+      const hosts = await scene.trusted();
+      for (const name of ["new", "old", "one", "two"]) {
+        await hosts.run(
+          OPERATOR,
+          `ca issue --ca ./ca --name ${name} --services none -o ${name}.id`,
+        );
+      }
+      await hosts.start("new", "--identity new.id", scene.env);
+      const args = `--identity old.id --join ${hosts.addressOf("new")}`;
+      await hosts.start("old", args, {}, MESH_RELEASES.at(-1)?.command);
+      hosts.copy("ca", "backup");
+      for (const name of ["one", "two"]) {
+        hosts.copy("backup", "ca");
+        await hosts.run(OPERATOR, `ca revoke --name ${name}`);
+        await hosts.run("new", "revoke ./ca/revocations.json");
+      }
     },
   },
   GrapevineNodeDead: killB,

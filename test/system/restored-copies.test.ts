@@ -1,4 +1,5 @@
 /** An older copy of the authority's directory, or of a data directory, undoes no newer decision. */
+import { rmSync } from "node:fs";
 import { expect, it } from "vitest";
 import { OPERATOR, TrustedHosts, until } from "./trusted-hosts.ts";
 
@@ -76,6 +77,10 @@ it("a restored authority cannot renew a revoked host, also not under a new root;
   expect((await hosts.attempt(OPERATOR, "ca renew --name a -o a.crt")).text).toContain(
     "was revoked",
   );
+  expect(await hosts.run(OPERATOR, "ca list")).not.toMatch(/^a +node +(valid|renewed)/m);
+  const sameKey = await hosts.attempt(OPERATOR, "ca sign a.req --services none -o a.crt");
+  expect(sameKey.text).toContain("the key of this request was revoked");
+  rmSync(hosts.pathOf("a.data"), { recursive: true });
   await hosts.certify("a", "--services none", `--join ${hosts.addressOf("main")}`);
   await until(
     "it is a member again",
@@ -143,5 +148,60 @@ it("a used invite stays used, also for --check and at a restored issuer; a misty
   await hosts.run(OPERATOR, "ca revoke --name host-2");
   expect((await hosts.attempt("main", LIST)).text).toBe(
     "the list is in force\nrevoked now: host-2\n",
+  );
+});
+
+it("a restored authority cannot sign for a revoked host that an issuer had enrolled", async () => {
+  await using hosts = new TrustedHosts();
+  const join = await createMesh(hosts);
+  await hosts.run(OPERATOR, `ca invite --name host-2 --services none ${join} -o once.invite`);
+  await hosts.start("host-2", "--invite once.invite");
+  hosts.copy("ca", "backup");
+  await hosts.run(OPERATOR, "ca revoke --name host-2");
+  await hosts.run("main", LIST);
+  await hosts.stop("host-2");
+  hosts.copy("backup", "ca");
+  await hosts.run("host-2", "identity request --name host-2 -o host-2.req");
+  const sign = async () => {
+    const { text } = await hosts.attempt(OPERATOR, "ca sign host-2.req --services none -o 2.crt");
+    await hosts.run("host-2", "identity install 2.crt");
+    return text;
+  };
+  await sign();
+  expect(await isRefused(hosts, "host-2")).toBe(true);
+
+  await hosts.run("main", "identity export --all -o fleet.crt");
+  const merge = await hosts.attempt(OPERATOR, "ca revoke --from fleet.crt");
+  expect(merge.text).toMatch(/had certified host-2/);
+  await hosts.run("main", LIST);
+  const renewal = await hosts.attempt(OPERATOR, "ca renew --name host-2 -o 2.crt");
+  expect(renewal.text).toContain("was revoked");
+  rmSync(hosts.pathOf("host-2.data"), { recursive: true });
+  await hosts.run("host-2", "identity request --name host-2 -o host-2.req");
+  expect(await sign()).toMatch(/warning: host-2 was revoked at .* readmits/);
+  expect(await isRefused(hosts, "host-2")).toBe(false);
+});
+
+it("commands tell hosts of one name apart, and take no other host for a misspelling", async () => {
+  await using hosts = new TrustedHosts();
+  const join = await createMesh(hosts, "host-db");
+  await hosts.run(OPERATOR, `ca invite --name host-* --reusable --services none ${join} -o all`);
+  await hosts.start("host-2", "--invite all --name host-2");
+  await hosts.stop("host-2");
+  await hosts.start("twin", "--invite all --name host-2");
+  await until(
+    "both are known",
+    () => hosts.members("main"),
+    (members) => members.filter(({ name }) => name === "host-2").length === 2,
+  );
+  await hosts.run(OPERATOR, "ca issue --ca ./ca --name host-dc --services none -o dc.id");
+  for (const name of ["host-3", "host-dc"]) await hosts.run(OPERATOR, `ca revoke --name ${name}`);
+  expect((await hosts.attempt("main", LIST)).text).not.toContain("did you mean");
+  await hosts.run(OPERATOR, "ca revoke --name host-2");
+  expect(await hosts.run("main", LIST)).toMatch(/now: host-2 \(\w{8}\) and host-2 \(\w{8}\)/);
+  await hosts.stop("twin", "SIGKILL");
+  const [first] = (await hosts.members("main")).filter(({ status }) => status === "left");
+  expect((await hosts.attempt("main", `forget ${first?.id}`)).text).toMatch(
+    /another member is named host-2: \w{8}/,
   );
 });

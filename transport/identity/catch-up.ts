@@ -7,17 +7,21 @@ import { GrapevineError } from "../../core/errors.ts";
 import { readCertificate, rightsOf } from "../../core/trust/certificate.ts";
 import { verifyEnvelope } from "../../core/trust/envelope.ts";
 import { readIssuer } from "../../core/trust/issuer.ts";
+import { covers } from "../../core/trust/patterns.ts";
 import {
   distinctEntries,
   isKeyEntry,
+  keyEntry,
   missingFrom,
+  nameEntry,
+  originEntry,
   type RevokedCertificate,
   readRevocations,
 } from "../../core/trust/revocations.ts";
 import { readHistory } from "../../core/trust/roots.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { CertificateFile } from "./certificate-file.ts";
-import { toBase64 } from "./files.ts";
+import { base64Field, toBase64 } from "./files.ts";
 import type { LoadedInvite } from "./invite-text.ts";
 import { recordDelegation, recordIssue } from "./ledger.ts";
 import { type Records, readRecords } from "./renewal.ts";
@@ -29,6 +33,8 @@ export interface CatchUp {
   readonly certificates: readonly string[];
   /** The number of revocations that it lacked. */
   readonly revocations: number;
+  /** The revoked hosts that it had certified again. Those certificates are now on its list, too. */
+  readonly recertified: readonly string[];
   /** The mesh has roots that the directory lacks. No export can bring their keys back. */
   readonly isRootOutdated: boolean;
 }
@@ -49,10 +55,13 @@ export function catchUp(
     (bytes) => recordNode(bytes, records, isOwn) ?? recordIssuer(bytes, records, isOwn) ?? [],
   );
   const missing = findMissing(file.revocations ?? [], records, verifier);
-  if (missing.length > 0) carryOverRevocations(dir, passphrase, missing);
+  const unlisted = findUnlisted(readRecords(dir), missing);
+  const entries = [...missing, ...unlisted.flatMap((each) => each.entries)];
+  if (entries.length > 0) carryOverRevocations(dir, passphrase, entries);
   return {
     certificates: [...new Set(names)],
     revocations: missing.filter((entry) => !isKeyEntry(entry)).length,
+    recertified: [...new Set(unlisted.map(({ name }) => name))],
     isRootOutdated: file.histories.some((bytes) => hasLaterRoot(bytes, records)),
   };
 }
@@ -105,6 +114,44 @@ function findMissing(
     return verifyEnvelope(bytes, list.authority, verifier) ? list.entries : [];
   });
   return missingFrom(revoked, distinctEntries(entries), Date.now());
+}
+
+/**
+ * The valid certificates that are revoked only through their key or name. Agents of earlier releases
+ * refuse them only by serial, and their issuers may have renewed them.
+ */
+function findUnlisted(
+  { issued, issuers, invites, revoked }: Records,
+  missing: readonly RevokedCertificate[],
+): { readonly name: string; readonly entries: readonly RevokedCertificate[] }[] {
+  const bySerial = Map.groupBy([...revoked.entries, ...missing], ({ serial }) => serial);
+  const revokedSince = (serial: string, since: number) =>
+    bySerial.get(serial)?.find(({ revokedAt }) => revokedAt >= since)?.revokedAt;
+  const isOpen = ({ serial, notAfter }: Omit<RevokedCertificate, "revokedAt">) =>
+    notAfter > Date.now() && !bySerial.has(serial);
+  const issuersEnd = [...issuers, ...invites].reduce(
+    (last, each) => Math.max(last, each.notAfter),
+    0,
+  );
+  const nodes = issued.filter(isOpen).flatMap(({ serial, name, peer, notAfter, certificate }) => {
+    const bytes = base64Field(certificate);
+    const { overrides = Number.POSITIVE_INFINITY } = (bytes && readCertificate(bytes)) ?? {};
+    const revokedAt =
+      revokedSince(keyEntry(peer), 0) ?? revokedSince(nameEntry(name), overrides + 1);
+    if (revokedAt === undefined) return [];
+    const entries = [{ serial, revokedAt, notAfter }];
+    if (issuers.some(({ names }) => covers(names, name))) {
+      entries.push({ serial: originEntry(serial), revokedAt, notAfter: issuersEnd });
+    }
+    return [{ name, entries }];
+  });
+  // An issuer's certificate from before the revocation of its key may have been spared on purpose.
+  const permits = issuers.filter(isOpen).flatMap(({ serial, name, key, notBefore, notAfter }) => {
+    const revokedAt = revokedSince(keyEntry(key), 0);
+    if (revokedAt === undefined || notBefore < revokedAt) return [];
+    return [{ name, entries: [{ serial, revokedAt, notAfter }] }];
+  });
+  return [...nodes, ...permits];
 }
 
 function hasLaterRoot(bytes: Uint8Array, { roots, retired }: Records): boolean {

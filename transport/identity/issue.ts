@@ -13,7 +13,7 @@ import {
 } from "../../core/trust/certificate.ts";
 import { isPlace } from "../../core/trust/fields.ts";
 import { isServicePattern, RIGHTS, type Right, type Rights } from "../../core/trust/patterns.ts";
-import { keyEntry } from "../../core/trust/revocations.ts";
+import { nameEntry } from "../../core/trust/revocations.ts";
 import type { NodeId } from "../../core/types.ts";
 import { type Authority, newSerial, openAuthority } from "./authority.ts";
 import { type Bundle, formatBundle, readBundle } from "./bundle.ts";
@@ -133,17 +133,11 @@ export function certify(
     notBefore,
     notAfter: notBefore + Math.floor(ttlMs),
   };
-  const revocations = readRevoked(dir).filter(({ serial }) => serial === keyEntry(peer));
-  const overrides = Math.max(...revocations.map(({ revokedAt }) => revokedAt));
-  const fields = {
-    ...subject,
-    trustDomain,
-    ...entry,
-    ...(revocations.length > 0 && { overrides }),
-  };
-  const certificate = issueCertificate(fields, signer);
+  const revocations = readRevoked(dir).filter(({ serial }) => serial === nameEntry(subject.name));
+  const overrides = Math.max(0, ...revocations.map(({ revokedAt }) => revokedAt));
+  const certificate = issueCertificate({ ...subject, trustDomain, ...entry, overrides }, signer);
   recordIssue(dir, { ...entry, rights: rightsOf(subject), certificate: toBase64(certificate) });
-  return { ...entry, certificate };
+  return { ...entry, certificate, overrides };
 }
 
 /** What a renewal takes on trust, or grants beyond the former certificate. */

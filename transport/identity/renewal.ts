@@ -98,18 +98,19 @@ function isRecorded(
 
 /** An earlier copy of a revoked identity has the same key, so later certificates count, too. */
 export function findListed(
-  { name, serial, peer, notBefore, overrides = -1, delegation }: Certificate,
+  { name, serial, peer, notBefore, overrides, delegation }: Certificate,
   later: readonly IssuedCertificate[],
   { revoked: { entries } }: Records,
 ): string | undefined {
   const own = [serial, ...later.map((issued) => issued.serial)];
   const serials = new Set([...own, ...own.map(originEntry)]);
-  const keySince = delegation?.grantedAt ?? overrides + 1;
+  const keySince = delegation?.grantedAt ?? 0;
+  const nameSince = overrides === undefined ? notBefore : overrides + 1;
   const entry = entries.find(
     (revoked) =>
       serials.has(revoked.serial) ||
       (revoked.serial === keyEntry(peer) && revoked.revokedAt >= keySince) ||
-      (revoked.serial === nameEntry(name) && revoked.revokedAt >= notBefore),
+      (revoked.serial === nameEntry(name) && revoked.revokedAt >= nameSince),
   );
   return entry && `"${name}" was revoked at ${formatUtc(entry.revokedAt)}`;
 }

@@ -4,7 +4,7 @@ import { rightsOf } from "../../core/trust/certificate.ts";
 import { type IssuerLimits, signIssuer } from "../../core/trust/issuer.ts";
 import { isNamePattern, isPlacePattern, type Rights } from "../../core/trust/patterns.ts";
 import type { CertificateRequest } from "../../core/trust/request.ts";
-import { originEntry } from "../../core/trust/revocations.ts";
+import { keyEntry, originEntry } from "../../core/trust/revocations.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import type { NodeId } from "../../core/types.ts";
 import { type Authority, newSerial, openAuthority } from "./authority.ts";
@@ -50,12 +50,21 @@ export function signRequestedKey(options: SignRequest): Signed {
   refuseRevokedKey(records, id);
   if (options.subject.name === undefined) refuseTakenName(records, name, id);
   const permit = issuer && certifyIssuer(dir, authority, { ...issuer, key: id, name }, ttlMs);
-  const { certificate, serial, notAfter } = certify(dir, authority, subject, id, ttlMs);
+  const { certificate, serial, notAfter, overrides } = certify(dir, authority, subject, id, ttlMs);
   const { trustDomain, warning } = authority;
   const { roots, histories } = records;
   const certificates = permit === undefined ? [certificate] : [certificate, permit];
   const file = { trustDomain, roots, histories, certificates };
   const warnings = warning === undefined ? [] : [warning];
+  const isFirstSince = records.issued.every(
+    (each) => each.peer !== id || each.notBefore <= overrides,
+  );
+  if (overrides > 0 && isFirstSince) {
+    warnings.push(
+      `${name} was revoked at ${formatUtc(overrides)}, and this certificate readmits the name; ` +
+        "make sure that the request was not made with the revoked host's key",
+    );
+  }
   return { file, name, id, serial, notAfter, rights: rightsOf(subject), warnings };
 }
 
@@ -95,7 +104,7 @@ function checkLimits({ names, regions, ttlMsMax, ...rights }: IssuerLimits): voi
 
 function refuseRevokedKey(records: Records, key: NodeId): void {
   const { serial = "" } = records.issuedByKey.get(key)?.at(-1) ?? {};
-  const at = revokedAt(records, serial, originEntry(serial), originEntry(key));
+  const at = revokedAt(records, serial, originEntry(serial), originEntry(key), keyEntry(key));
   if (at === undefined) return;
   throw new GrapevineError(
     "certificate_rejected",

@@ -40,3 +40,17 @@ it("misses the days that a restored or a new disk lacks", async () => {
   expect((await problemsOn(104, 90, [100, 101]))[0]).toContain("3 of the 5 days");
   expect((await problemsOn(104, 90, []))[0]).toContain("begin after it became a member");
 });
+
+it("remembers how long each run of a member has lasted", () => {
+  const { folder } = temporaryFolder();
+  const attendance = new Attendance(folder);
+  const HOUR_MS = 3_600_000;
+  attendance.note([{ ...OTHER, epoch: 1 }], HOUR_MS);
+  attendance.note([{ ...OTHER, epoch: 1 }], 3 * HOUR_MS + 1);
+  attendance.note([{ ...OTHER, epoch: 1, state: "dead" }], 4 * HOUR_MS);
+  attendance.note([{ ...OTHER, epoch: 2 }], 5 * HOUR_MS);
+  expect(attendance.within(1, 5 * HOUR_MS)[0]?.runs).toEqual([
+    [1, HOUR_MS, 3 * HOUR_MS],
+    [2, 5 * HOUR_MS, 5 * HOUR_MS],
+  ]);
+});
