@@ -7,7 +7,7 @@ import {
 } from "../../../../core/actors/copies/messages.ts";
 import { decodeCall } from "../../../../core/actors/wire.ts";
 
-it("a question survives the link, and is no actor call", () => {
+it("a question round-trips, and does not decode as an actor call", () => {
   const question = { asked: "a1", asker: "b2", token: 2 ** 48 - 1, isApart: true };
   expect(decodeQuestion(encodeQuestion(question))).toEqual(question);
   expect(decodeCall(encodeQuestion(question))).toBeUndefined();
