@@ -11,6 +11,7 @@ import type { CallTrace } from "../../core/actors/call-trace.ts";
 import type { Method } from "../../core/actors/methods.ts";
 
 const scopes = new AsyncLocalStorage<Serving>();
+const noActor = new AsyncResource("Grapevine");
 
 /** The actors that made failed calls. A call may be rejected while any other code is running. */
 const origins = new WeakMap<object, Serving | undefined>();
@@ -35,6 +36,7 @@ class ActorScope extends AsyncResource implements TurnScope {
   ): void {
     if (turn === undefined) this.runInAsyncScope(run, undefined, method, self, args);
     else this.runInAsyncScope(() => scopes.run(turn, run, method, self, args));
+    if (observers > 0) turn?.onReturned?.();
   }
 
   current(): Serving | undefined {
@@ -76,6 +78,14 @@ function enterHook(): Serving | undefined {
     callback();
   }
   return serving;
+}
+
+/**
+ * Runs work that all actors share. A connection keeps the context in which it was opened, and if
+ * that were a turn that has failed, everything that arrives on it would count as that turn's doing.
+ */
+export function outsideActors<Result>(work: () => Result): Result {
+  return noActor.runInAsyncScope(work);
 }
 
 export function currentActor(): Serving | undefined {

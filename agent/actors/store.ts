@@ -3,8 +3,10 @@ import { randomBytes, randomInt } from "node:crypto";
 import { type Marks, marksOf } from "../../core/actors/copies/marks.ts";
 import type { AnyActorDefinition } from "../../core/actors/definition.ts";
 import type { DurableSeams } from "../../core/actors/durable/runtime.ts";
+import type { ActorStore } from "../../core/actors/store/contract.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { PostgresPool } from "../../transport/actor-store/contract.ts";
+import { outsideActors } from "./scope.ts";
 
 export interface HostOptions {
   /**
@@ -46,8 +48,18 @@ export async function openHostStore(
     throw error;
   }
   return {
-    seams: { store, defer: () => Promise.withResolvers() },
+    seams: durableSeams(store),
     marks: marksOf(store, randomBytes(8).toString("hex"), () => randomInt(1, 2 ** 48)),
     close: () => store.close(),
+  };
+}
+
+export function durableSeams(store: ActorStore): DurableSeams {
+  return {
+    store: {
+      identity: store.identity,
+      request: (name, input, done) => outsideActors(() => store.request(name, input, done)),
+    },
+    defer: () => Promise.withResolvers(),
   };
 }

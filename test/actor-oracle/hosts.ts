@@ -1,6 +1,7 @@
 /** The program as a durable actor, on hosts that share a real store. Any host may get any call. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { createScope } from "../../agent/actors/scope.ts";
+import { durableSeams } from "../../agent/actors/store.ts";
 import { type ActorCall, CallTarget } from "../../core/actors/call.ts";
 import { actorService, defineActor } from "../../core/actors/definition.ts";
 import type { DurableContext } from "../../core/actors/durable/api.ts";
@@ -102,7 +103,7 @@ export class Hosts {
         this.#route(call);
       },
     });
-    actors.useStore({ store: this.#store, defer: () => Promise.withResolvers() });
+    actors.useStore(durableSeams(this.#store));
     actors.add(actorService(this.#variant.type), this.#define(version));
     actors.reopen();
     return actors;

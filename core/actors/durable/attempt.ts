@@ -7,8 +7,9 @@ import type { Timer } from "../../seams.ts";
 import type { Millis } from "../../types.ts";
 import type { ActivationOwner, Serving, TurnScope } from "../activation.ts";
 import type { ActorCall } from "../call.ts";
-import { encodeValue } from "../values.ts";
+import { decodeCopy, encodeValue } from "../values.ts";
 import { type Interfered, Interference } from "./interference.ts";
+import { isCheckDue } from "./limits.ts";
 
 /** What a rollback leaves to the failed turn. */
 export interface Remains {
@@ -23,8 +24,10 @@ export interface SharedState {
   readonly value: unknown;
   /** Whether turns reach parts of it without `ctx.state`. */
   readonly isKeptByFactory: boolean;
-  /** Undoes all changes since the last turn, without replacing objects. */
-  restore(): void;
+  /** Whether the last rollback has spared objects that an earlier method may have kept. */
+  readonly hasSparedObjects: boolean;
+  /** Goes back to earlier contents, without replacing objects. */
+  restore(contents: unknown): void;
 }
 
 export class Attempt implements Serving {
@@ -71,7 +74,11 @@ export class Attempt implements Serving {
   }
 
   onSuspended(): void {
-    if (this.hasFailed) this.attempts.onSuspended(this);
+    this.attempts.onSuspended(this);
+  }
+
+  onReturned(): void {
+    if (!this.hasFailed) this.attempts.onSuspended(this);
   }
 
   /** The state of a failed turn, which nothing else sees. */
@@ -147,10 +154,6 @@ interface Attempter extends Serving {
 const WATCHED_MAX = 4;
 const CHECK_MS_FIRST = 250;
 const CHECK_MS_LAST = 64_000;
-/** Keeps the checks before turns to a few percent of the time, however large the state is. */
-const CHECKED_BYTES_PER_MS = 1_000;
-/** A smaller state is checked before each turn. */
-const CHEAP_BYTES = 4_096;
 
 /** The attempts of one activation. A write through a reference is found by comparing bytes. */
 export class Attempts implements Interfered {
@@ -180,7 +183,7 @@ export class Attempts implements Interfered {
       const bytes = this.#watched.reduce((sum, { remainsBytes }) => sum + remainsBytes, 0);
       if (isCheckDue(bytes, this.owner.now() - this.#checkedAt)) this.#check();
     }
-    if (this.state?.isKeptByFactory === true) this.#watchInterference()?.prepareGuard();
+    if (this.isKeptByFactory) this.#watchInterference()?.prepareGuard();
     this.running = new Attempt(this, label);
     this.epoch += 1;
   }
@@ -188,7 +191,10 @@ export class Attempts implements Interfered {
   /** The attempt to which the running code belongs, if that has failed. */
   readonly failed = (): Attempt | undefined => {
     const scope = this.activation.scope?.current();
-    if (!(scope instanceof Attempt && scope.hasFailed && scope.attempts === this)) return undefined;
+    if (!(scope instanceof Attempt && scope.hasFailed && scope.attempts === this)) {
+      this.#interference?.onOtherActive();
+      return undefined;
+    }
     if (this.running !== undefined) this.#watchInterference()?.suspect();
     return scope;
   };
@@ -224,7 +230,12 @@ export class Attempts implements Interfered {
     this.#endTurn();
     attempt.fail(remains, bytesOf(remains.held));
     this.watch(attempt, CHECK_MS_FIRST);
-    if (this.state?.isKeptByFactory === true) this.#watchInterference()?.guardKeptObjects();
+    const isExposed = this.isKeptByFactory || this.state?.hasSparedObjects === true;
+    if (isExposed) this.#watchInterference()?.guardKeptObjects();
+  }
+
+  get isKeptByFactory(): boolean {
+    return this.state?.isKeptByFactory === true;
   }
 
   stateBytes(): Uint8Array | undefined {
@@ -238,18 +249,32 @@ export class Attempts implements Interfered {
 
   onAwait(attempt: Attempt, promise: object | undefined): void {
     if (attempt === this.running) this.#interference?.onRunningActive(promise);
+    this.#onActive(attempt);
   }
 
   onSettled(attempt: Attempt, promise: object): void {
     if (attempt === this.running) this.#interference?.onRunningActive();
     else if (attempt.hasFailed) this.#interference?.onSettledByFailed(promise);
+    this.#onActive(attempt);
   }
 
-  onSuspended(failed: Attempt): void {
-    if (this.#interference?.onFailedSuspended() !== true) return;
-    failed.refuse("changed its state");
-    if (this.running === undefined) this.state?.restore();
+  onSuspended(attempt: Attempt): void {
+    if (!attempt.hasFailed) this.#interference?.onOtherSuspended();
+    else this.#undoWrite(attempt, this.#interference?.onFailedSuspended());
+  }
+
+  #onActive(attempt: Attempt): void {
+    if (!attempt.hasFailed) this.#interference?.onOtherActive();
+    else this.#undoWrite(attempt, this.#interference?.onFailedActive());
+  }
+
+  /** `before`: the state before the write; undefined if there was none. */
+  #undoWrite(failed: Attempt, before: Uint8Array | undefined): void {
+    if (before === undefined) return;
+    if (this.running === undefined) this.state?.restore(decodeCopy(before));
     else this.#taint(`${failed.label} had failed, and has changed the state meanwhile`);
+    this.#interference?.onUndone();
+    failed.refuse("changed its state");
   }
 
   onDependence(): void {
@@ -312,11 +337,6 @@ export class Attempts implements Interfered {
     this.#watched = this.#watched.filter((attempt) => attempt.checkRemains());
     this.#checkedAt = this.owner.now();
   }
-}
-
-/** Whether a check that only serves a report is worth encoding this much. */
-export function isCheckDue(bytes: number, sinceMs: number): boolean {
-  return bytes <= CHEAP_BYTES || sinceMs >= bytes / CHECKED_BYTES_PER_MS;
 }
 
 function bytesOf(state: unknown): Uint8Array | undefined {

@@ -3,19 +3,22 @@
  *
  * A queue may start the work of the running turn from the task of a failed one. That work counts as the
  * failed turn's and is dropped, so its own turn must not succeed. And a failed turn may write to objects
- * that the factory has kept. Both show only in the order of promise continuations, whose observation
+ * that the factory or a method has kept. Both show only in the order of promise continuations, whose observation
  * slows the whole process, so it is on only while one of them is possible.
  */
 import type { Timer } from "../../seams.ts";
 import type { Millis } from "../../types.ts";
 import type { ActivationOwner, TurnScope } from "../activation.ts";
+import { isCheckDue } from "./limits.ts";
 
-/** How long after a failure the objects that the factory has kept are guarded. */
+/** How long after a failure the objects that other turns may have kept are guarded. */
 const GUARD_MS = 30_000;
 
 export interface Interfered {
   /** Changes whenever a turn begins or ends. */
   readonly epoch: number;
+  /** Such an actor is guarded whatever that costs, because its methods surely share objects. */
+  readonly isKeptByFactory: boolean;
   /** Undefined if the state cannot be encoded. */
   stateBytes(): Uint8Array | undefined;
   /** The running turn has waited for work that counts as that of a failed one. */
@@ -36,7 +39,10 @@ export class Interference {
   /** The running microtask was queued by a failed turn. */
   #isCausedByFailed = false;
   readonly #settledByFailed = new WeakSet<object>();
-  #before: { readonly epoch: number; readonly bytes: Uint8Array | undefined } | undefined;
+  /** The state as other code has left it. Undefined while that may be changing it. */
+  #checkpoint: { readonly epoch: number; readonly bytes: Uint8Array } | undefined;
+  #encodedAt = 0;
+  #encodedBytes = 0;
 
   constructor(subject: Interfered, scope: TurnScope, clock: Pick<ActivationOwner, "at" | "now">) {
     this.#subject = subject;
@@ -53,10 +59,11 @@ export class Interference {
   guardKeptObjects(): void {
     this.#guard?.cancel();
     this.#guard = this.#clock.at((this.#clock.now() + GUARD_MS) as Millis, () => {
-      this.#guard = undefined;
+      this.#guard = this.#checkpoint = undefined;
       this.#update();
     });
     this.#update();
+    this.#takeCheckpoint(true);
   }
 
   /** A failed turn uses its context while another turn runs. */
@@ -70,11 +77,12 @@ export class Interference {
     this.#isSuspect = false;
     this.#isPreparing = false;
     this.#update();
+    this.#takeCheckpoint(false);
   }
 
   end(): void {
     this.#guard?.cancel();
-    this.#guard = undefined;
+    this.#guard = this.#checkpoint = undefined;
     this.onTurnEnd();
   }
 
@@ -89,20 +97,61 @@ export class Interference {
     if (this.#isSuspect) this.#settledByFailed.add(promise);
   }
 
-  onFailedResumed(): void {
-    if (this.#isSuspect) this.#openBracket();
-    if (this.#guard === undefined) return;
-    this.#before = { epoch: this.#subject.epoch, bytes: this.#subject.stateBytes() };
+  /** Code that does not belong to a failed turn uses a promise or its context. */
+  onOtherActive(): void {
+    this.#checkpoint = undefined;
   }
 
-  /** Returns whether the continuation has changed the state. */
-  onFailedSuspended(): boolean {
+  onOtherSuspended(): void {
+    this.#takeCheckpoint(false);
+  }
+
+  onFailedResumed(): void {
+    if (this.#isSuspect) this.#openBracket();
+    this.#takeCheckpoint(this.#subject.isKeptByFactory);
+  }
+
+  /**
+   * Returns the former state, if the failed turn has changed it. When its `await` began before the
+   * observation, the promise that it makes or settles next is the only sign that it has run.
+   */
+  onFailedActive(): Uint8Array | undefined {
+    return this.#isAffordable() ? this.#stateBeforeChange() : undefined;
+  }
+
+  /** Returns the former state, if the continuation has changed it. */
+  onFailedSuspended(): Uint8Array | undefined {
     this.#closeBracket();
-    const before = this.#before;
-    this.#before = undefined;
-    if (before?.bytes === undefined || before.epoch !== this.#subject.epoch) return false;
+    return this.#subject.isKeptByFactory ? this.#stateBeforeChange() : this.onFailedActive();
+  }
+
+  onUndone(): void {
+    this.#takeCheckpoint(true);
+  }
+
+  #takeCheckpoint(isRequired: boolean): void {
+    if (this.#guard === undefined) return;
+    const bytes = isRequired || this.#isAffordable() ? this.#encode() : undefined;
+    this.#checkpoint = bytes && { epoch: this.#subject.epoch, bytes };
+  }
+
+  #stateBeforeChange(): Uint8Array | undefined {
+    const checkpoint = this.#checkpoint;
+    if (checkpoint?.epoch !== this.#subject.epoch) return undefined;
+    const bytes = this.#encode();
+    const isSame = bytes !== undefined && Buffer.compare(checkpoint.bytes, bytes) === 0;
+    return isSame ? undefined : checkpoint.bytes;
+  }
+
+  #isAffordable(): boolean {
+    return isCheckDue(this.#encodedBytes, this.#clock.now() - this.#encodedAt);
+  }
+
+  #encode(): Uint8Array | undefined {
     const bytes = this.#subject.stateBytes();
-    return bytes === undefined || Buffer.compare(before.bytes, bytes) !== 0;
+    this.#encodedAt = this.#clock.now();
+    this.#encodedBytes = bytes?.length ?? 0;
+    return bytes;
   }
 
   /** Microtasks run in order, so those between two markers were queued by the code between them. */

@@ -17,3 +17,13 @@ export const LIST_ENTRIES_MAX = 1_000;
 export const MESSAGE_TRIES_MAX = 30;
 /** Tries in a row without a result after which it is parked: each may have ended a process. */
 export const INTERRUPTIONS_MAX = 5;
+
+/** Keeps optional checks of a state to a few percent of the time, however large it is. */
+const CHECKED_BYTES_PER_MS = 1_000;
+/** A smaller state is always checked. */
+const CHEAP_BYTES = 4_096;
+
+/** Whether a check is worth encoding this much, so long after the last one. */
+export function isCheckDue(bytes: number, sinceMs: number): boolean {
+  return bytes <= CHEAP_BYTES || sinceMs >= bytes / CHECKED_BYTES_PER_MS;
+}

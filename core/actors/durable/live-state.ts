@@ -4,7 +4,7 @@
  * that it has not reached keep their identity, because earlier turns may hold them.
  */
 import { decodeCopy, encodeValue, isPlainObject } from "../values.ts";
-import type { Attempt, Remains } from "./attempt.ts";
+import type { Attempt, Remains, SharedState } from "./attempt.ts";
 import { type Backing, Facade, type Fields, facadeOf, setField } from "./facade.ts";
 
 /** What is known about the code of an actor type. */
@@ -21,7 +21,8 @@ export function habitsOf(type: object): Habits {
   return habits;
 }
 
-export class LiveState implements Backing {
+export class LiveState implements Backing, SharedState {
+  hasSparedObjects = false;
   #value: unknown;
   readonly #habits: Habits;
   readonly #failedAttempt: () => Attempt | undefined;
@@ -36,6 +37,8 @@ export class LiveState implements Backing {
   #reachedFields: Set<string> | undefined;
   /** Fields that the factory has reached, so that methods may use them without `ctx.state`. */
   #factoryFields: ReadonlySet<string> | undefined;
+  /** An earlier turn has reached the state. */
+  #wasReached = false;
   #isStarting = true;
   #hasFailed = false;
 
@@ -100,6 +103,7 @@ export class LiveState implements Backing {
 
   onTurn(): void {
     if (this.#kept !== undefined) this.#dispose();
+    this.#wasReached ||= this.#isReached || this.#reachedFields !== undefined;
     this.#isReached = false;
     this.#reachedFields = undefined;
   }
@@ -122,12 +126,14 @@ export class LiveState implements Backing {
   rollBack(bytes: Uint8Array, isTouched: () => boolean): Remains {
     const former = this.value;
     this.#hasFailed = true;
+    this.hasSparedObjects = false;
     this.#dispose();
     const isIntact = !this.#isReached && !isTouched();
     const kept = isIntact ? former : decodeCopy(bytes);
     if (!mayBeFacade(former) || !isPlainObject(kept)) {
       const isKept = isIntact || (!this.#isReached && restore(former, kept));
-      if (!isKept) this.#leave(kept);
+      if (isKept) this.#spare(former);
+      else this.#leave(kept);
       return isKept ? { held: undefined, complete: () => decodeCopy(bytes) } : { held: former };
     }
     const held = { ...former };
@@ -137,6 +143,7 @@ export class LiveState implements Backing {
         if (isIntact) setField(next, name, copyOf(former[name]));
       } else if (isIntact || restore(former[name], next[name])) {
         setField(next, name, former[name]);
+        this.#spare(former[name]);
         delete held[name];
       }
     }
@@ -147,7 +154,7 @@ export class LiveState implements Backing {
     return { held, complete: () => ({ ...(decodeCopy(bytes) as Fields), ...held }) };
   }
 
-  /** Goes back to the last good state, and keeps the objects that the factory may hold. */
+  /** Goes back to a good state, and keeps the objects that the factory may hold. */
   restore(kept: unknown): void {
     const fields = this.value;
     if (isPlainObject(fields) && isPlainObject(kept)) {
@@ -191,6 +198,10 @@ export class LiveState implements Backing {
 
   onAdded(name: string): void {
     for (const facade of this.#facades) facade.add(name);
+  }
+
+  #spare(value: unknown): void {
+    this.hasSparedObjects ||= this.#wasReached && typeof value === "object" && value !== null;
   }
 
   #onKeptUse(facade: Facade, fields: Fields): void {

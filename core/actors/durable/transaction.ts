@@ -15,8 +15,8 @@ import type {
 import { NO_EFFECTS } from "../store/contract.ts";
 import { decodeCopy, encodeValue, isPlainObject } from "../values.ts";
 import type { Durability } from "./api.ts";
-import { type Attempts, isCheckDue, type SharedState } from "./attempt.ts";
-import { STATE_BYTES_MAX, TURN_BYTES_MAX, TURN_EFFECTS_MAX } from "./limits.ts";
+import type { Attempts } from "./attempt.ts";
+import { isCheckDue, STATE_BYTES_MAX, TURN_BYTES_MAX, TURN_EFFECTS_MAX } from "./limits.ts";
 import { habitsOf, LiveState } from "./live-state.ts";
 import { isConstant, stateOf } from "./loaded-state.ts";
 import { normalize } from "./normalize.ts";
@@ -84,7 +84,7 @@ export class Transaction {
       habitsOf(durability),
       attempts.failed,
     );
-    attempts.state = sharedState(this.state, () => decodeCopy(this.#keptBytes));
+    attempts.state = this.state;
     if (this.#isBlank && !isConstant(durability, this.#keptBytes)) {
       const what = `state() of ${actor.type} returns different values, so each actor is stored at once`;
       warn("state()", `${what}; set times and random ids in a method`);
@@ -312,18 +312,6 @@ export class Transaction {
     const what = `the state of ${this.actor.type}/${this.actor.key} cannot be saved: ${problem}`;
     throw new GrapevineError("state_invalid", what, { saved: "no" });
   }
-}
-
-function sharedState(state: LiveState, kept: () => unknown): SharedState {
-  return {
-    get value() {
-      return state.value;
-    },
-    get isKeptByFactory() {
-      return state.isKeptByFactory;
-    },
-    restore: () => state.restore(kept()),
-  };
 }
 
 function isSame(one: Uint8Array, other: Uint8Array): boolean {

@@ -3,6 +3,8 @@ import { execFileSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { referenceTo } from "../../../../agent/actors/reference.ts";
+import { currentActor } from "../../../../agent/actors/scope.ts";
+import { durableSeams } from "../../../../agent/actors/store.ts";
 import { defineActor } from "../../../../core/actors/definition.ts";
 import type { DurableContext } from "../../../../core/actors/durable/api.ts";
 import { World } from "./world.ts";
@@ -169,11 +171,38 @@ it("a turn fails if a queue has run its work as that of a failed turn", async ()
   expect([await add(), stored()]).toMatchObject([1, { log: ["added"] }]);
 });
 
+it("connections that a turn opens to the store or a peer do not count as that turn's", async () => {
+  const { world, run } = setUp();
+  const contexts: unknown[] = [];
+  const open = () => void setImmediate(() => contexts.push(currentActor()));
+  const { store } = durableSeams({ identity: "memory", request: open });
+  const other = referenceTo({ ...world.caller, start: open }, "wallet", "other") as {
+    debit(): Promise<number>;
+  };
+  await run(() => {
+    store.request("tokens", [], () => undefined);
+    void other.debit();
+  });
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(contexts).toEqual([undefined, undefined]);
+});
+
 it("in a plain process, a turn fails only if a failed one has written into it", () => {
   const program = fileURLToPath(new URL("plain-process-main.ts", import.meta.url));
   expect(JSON.parse(execFileSync(process.execPath, [program], { encoding: "utf8" }))).toEqual({
-    plain: ["saved: no", null, 3_001],
-    keeping: ["saved: no", "saved: no", 3_000],
+    "plain, credit": [null, 3_001],
+    "plain, creditFirst": [null, 3_001],
+    "plain, release": [null, 3_000],
+    "plain, releaseAndLinger": [null, 3_007],
+    "keeping, credit": ["saved: no", 3_000],
+    "keeping, creditFirst": ["saved: no", 3_000],
+    "keeping, release": [null, 3_000],
+    // The factory's objects are not trusted between turns once a turn has failed.
+    "keeping, releaseAndLinger": [null, 3_000],
+    "caching, credit": ["saved: no", 3_000],
+    "caching, creditFirst": ["saved: no", 3_000],
+    "caching, release": [null, 3_000],
+    "caching, releaseAndLinger": [null, 3_007],
   });
 });
 

@@ -25,6 +25,24 @@ function wallet(ctx: DurableContext<ReturnType<typeof state>>, account: () => { 
       for (let step = 0; step < 4; step += 1) await step;
       ctx.state.account.cents += 1;
     },
+    /** Writes before the failed turn does, and to the same object. */
+    async creditFirst() {
+      ctx.state.account.cents += 1;
+      gate.resolve();
+      await new Promise((resolve) => setImmediate(resolve));
+    },
+    /** Lets the failed turn go on between turns. */
+    release: async () => void setImmediate(gate.resolve),
+    /** The same, followed by a change of this turn through a reference. */
+    async releaseAndLinger() {
+      const { account } = ctx.state;
+      setImmediate(gate.resolve);
+      setImmediate(async () => {
+        await 0;
+        account.cents += 7;
+      });
+    },
+    open: async () => account().cents,
     read: async () => ctx.state.account.cents,
   };
 }
@@ -35,14 +53,24 @@ const factories: Record<string, (ctx: Parameters<typeof wallet>[0]) => object> =
     const { account } = ctx.state;
     return wallet(ctx, () => account);
   },
+  caching: (ctx) => {
+    let account: { cents: number } | undefined;
+    return wallet(ctx, () => (account ??= ctx.state.account));
+  },
 };
 
 const outcomes: Record<string, unknown[]> = {};
 for (const [type, create] of Object.entries(factories)) {
   const world = new World();
   const host = world.host(defineActor(type, create, { state }));
-  const call = (method: string) =>
-    world.until(host.call(type, "k", method)).catch((error) => `saved: ${error.saved}`);
-  outcomes[type] = [await call("fail"), await call("credit"), await call("read")];
+  for (const next of ["credit", "creditFirst", "release", "releaseAndLinger"]) {
+    const call = (method: string) =>
+      world.until(host.call(type, next, method)).catch((error) => `saved: ${error.saved}`);
+    await call("open");
+    await call("fail");
+    const answer = await call(next);
+    await new Promise((resolve) => setImmediate(resolve));
+    outcomes[`${type}, ${next}`] = [answer, await call("read")];
+  }
 }
 process.stdout.write(JSON.stringify(outcomes));
