@@ -2,7 +2,7 @@
  * The process that stays root when calls are captured. It starts the agent as an ordinary user, without any
  * capability, and does for it what needs privileges. It never reads from a connection of an application or a peer.
  */
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { closeSync } from "node:fs";
 import { constants } from "node:os";
 import { GrapevineError } from "../../core/errors.ts";
@@ -19,6 +19,7 @@ import { Privileged } from "../../transport/capture/privileged.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { saveMemoryOfParent } from "../save-memory.ts";
 import { engineSocketOf } from "./engine-socket.ts";
+import { isFrozen } from "./heartbeat.ts";
 import { checkParentPrivileges } from "./privileges.ts";
 import { findUser, handOverFolders, type User } from "./user.ts";
 
@@ -56,6 +57,7 @@ export async function runParent(config: AgentConfig): Promise<number> {
     });
   });
   for (const signal of SIGNALS) process.on(signal, () => tell({ kind: "signal", signal }));
+  if (isNode) process.on("SIGTERM", () => isFrozen(config) && kill(agent, user));
   agent.on("message", (request: ToParent) => tell(answer(privileged, request, channel)));
   const socket = engineSocketOf(config);
   if (socket !== undefined) {
@@ -88,6 +90,11 @@ function startAgent(config: AgentConfig, user: User, channel: number): ChildProc
     stdio: ["ignore", "inherit", "inherit", ...inherited, channel, "ipc"],
     env: { ...small.env, ...env, [CHANNEL_VARIABLE]: String(FIRST_INHERITED + count) },
   });
+}
+
+/** A frozen agent would keep its pods' ports. Without CAP_KILL, only its own user may end it. */
+function kill({ pid }: ChildProcess, user: User): void {
+  spawnSync("sh", ["-c", `kill -KILL ${pid}`], { ...user, stdio: "ignore" });
 }
 
 function answer(privileged: Privileged, request: ToParent, channel: number): ToAgent {

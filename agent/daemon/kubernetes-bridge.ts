@@ -1,5 +1,6 @@
 /** `grapevine agent --kubernetes bridge`: an ordinary agent that certifies nodes and signs what `kubectl` applies. */
 import { GrapevineError } from "../../core/errors.ts";
+import { readCertificate } from "../../core/trust/certificate.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { isLive } from "../../membership/trust/contract.ts";
 import type { Concern } from "../../observe/report.ts";
@@ -7,6 +8,7 @@ import { KubernetesApi } from "../../transport/kubernetes/api.ts";
 import { inCluster } from "../../transport/kubernetes/server.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { Bridge } from "../kubernetes/bridge/bridge.ts";
+import type { Members } from "../kubernetes/bridge/deleted-nodes.ts";
 import { BridgeIdentity } from "../kubernetes/bridge/identity.ts";
 import type { MeshAccess } from "../kubernetes/bridge/publisher.ts";
 import { readBridgeSettings } from "../kubernetes/bridge/settings.ts";
@@ -43,6 +45,7 @@ export async function openKubernetesBridge(
         credentials: parts.trust.credentials,
         address: parts.planes.control.advertised,
         mesh: meshAccessOf(parts),
+        members: membersOf(parts),
         join: (address) => {
           const members = [...parts.node.view().members.values()];
           if (!members.some((each) => each.bind === address && isLive(each)))
@@ -82,6 +85,17 @@ function meshAccessOf({ node, policies, events, clock }: AgentParts): MeshAccess
       events.subscribe(({ type }) => {
         if (/^(?:policy|member)\./.test(type)) onChange();
       }),
+  };
+}
+
+function membersOf({ node }: AgentParts): Members {
+  return {
+    all: () => node.view().members.values(),
+    issuerOf: (id) => {
+      const certificate = node.directory.get(id)?.certificate;
+      return certificate && readCertificate(certificate)?.delegation?.issuer.name;
+    },
+    forget: (id) => node.forget(id),
   };
 }
 

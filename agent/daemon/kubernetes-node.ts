@@ -4,9 +4,11 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { GrapevineError } from "../../core/errors.ts";
 import type { Concern } from "../../observe/report.ts";
+import { parentLink } from "../../transport/capture/parent-link.ts";
 import { KubernetesApi } from "../../transport/kubernetes/api.ts";
 import { inCluster } from "../../transport/kubernetes/server.ts";
 import type { Capture } from "../capture/capture.ts";
+import { startHeartbeat } from "../capture/heartbeat.ts";
 import type { NamespaceState } from "../capture/wanted.ts";
 import type { AgentConfig } from "../config/config.ts";
 import { enrolNode, NodeRights } from "../kubernetes/enrolment.ts";
@@ -24,6 +26,8 @@ import type { Platform } from "./platform.ts";
 const NAMESPACES_FOLDER = "/host/netns";
 const TOKEN_FILE = "/var/run/secrets/grapevine/token";
 const READY_CHECK_MS = 250;
+/** Without its parent, the agent can neither capture nor guard a new pod. */
+const PARENT_SILENCE_MS_MAX = 10_000;
 /** All agents of a cluster that is being uninstalled must have taken a step before any takes the next. */
 const REMOVAL_STEP_MS = 5_000;
 
@@ -46,6 +50,11 @@ export async function openKubernetesNode(given: AgentConfig, log: Log): Promise<
   }
   rmSync(readyFileOf(given), { force: true });
   const logger = log.component("kubernetes");
+  startHeartbeat(
+    given,
+    () => (parentLink()?.silentMs ?? 0) < PARENT_SILENCE_MS_MAX,
+    (err) => logger.error({ err }, "cannot show the kubelet that the agent is alive"),
+  );
   const slot = await takeSlot(given.dataDir, () =>
     logger.warn("two agents run on this node already; waiting for one to end"),
   );

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Concern } from "../../observe/report.ts";
 import type { KubernetesApi, Selectors } from "../../transport/kubernetes/api.ts";
 import { configMapsIn, isAdmitted, ONLY_ADMISSIONS, readAdmissions } from "./admission.ts";
+import { servedNodes } from "./bridge/coverage.ts";
 import { listForeignPolicies, needed } from "./foreign-policies.ts";
 import { AGENT_PODS, type DataObject } from "./installation.ts";
 import {
@@ -75,9 +76,7 @@ async function findTroubles(
   });
   const namespaces = labelled.filter((each) => isAdmitted(each, admissions));
   const agents = await list<Pod>(`/api/v1/namespaces/${system}/pods`, AGENT_PODS);
-  const isUp = ({ status }: Pod) =>
-    status?.conditions?.some((each) => each.type === "ContainersReady" && each.status === "True");
-  const served = new Set(agents.filter(isUp).map(({ spec }) => spec.nodeName));
+  const served = servedNodes(agents);
   for (const { metadata } of await list("/api/v1/nodes", {}, named)) {
     if (served.has(metadata.name)) continue;
     const pods = await list<Pod>("/api/v1/pods", {

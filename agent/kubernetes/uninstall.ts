@@ -27,10 +27,34 @@ interface EndpointSlice {
     | null;
 }
 
+interface Job {
+  readonly metadata: {
+    readonly managedFields?: readonly {
+      readonly manager?: string;
+      readonly fieldsV1?: Readonly<Record<string, unknown>>;
+    }[];
+  };
+}
+
 type Api = Pick<KubernetesApi, "list" | "patch" | "delete">;
 
 export function daemonSetIn(system: string): string {
   return `/apis/apps/v1/namespaces/${encodeURIComponent(system)}/daemonsets/grapevine-agent`;
+}
+
+/**
+ * Other tools create the hook's Job on every apply, if they are given it. The API server records who has written an
+ * object's spec; Flux and Terraform also have "helm" in their names.
+ */
+export async function isRunByHelm(
+  api: Pick<KubernetesApi, "get">,
+  system: string,
+  job: string,
+): Promise<boolean> {
+  const jobs = `/apis/batch/v1/namespaces/${encodeURIComponent(system)}/jobs`;
+  const { metadata } = await api.get<Job>(`${jobs}/${encodeURIComponent(job)}`);
+  const authors = (metadata.managedFields ?? []).filter((each) => each.fieldsV1?.["f:spec"]);
+  return authors.some(({ manager = "" }) => /helm/i.test(manager));
 }
 
 /**

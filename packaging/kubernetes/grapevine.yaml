@@ -107,8 +107,17 @@ spec:
             # A restart would not help an agent that waits for a bridge.
             failureThreshold: 86400
           readinessProbe:
-            exec: { command: [test, -e, /run/grapevine/ready] }
+            exec: { command: [sh, -c, 'test -e /run/grapevine/ready && { ! beat=`stat -c %Y /run/grapevine/alive` || test `date +%s` -le `expr $beat + 15`; }'] }
+            periodSeconds: 5
             timeoutSeconds: 5
+            failureThreshold: 2
+          livenessProbe:
+            exec: { command: [sh, -c, '{ ! beat=`stat -c %Y /run/grapevine/alive` || test `date +%s` -le `expr $beat + 15`; }'] }
+            periodSeconds: 5
+            timeoutSeconds: 20
+            failureThreshold: 4
+            # A frozen agent cannot drain.
+            terminationGracePeriodSeconds: 5
           resources: {"requests":{"cpu":"100m","memory":"256Mi"}}
           volumeMounts:
             - { name: data, mountPath: /var/lib/grapevine }
@@ -122,6 +131,16 @@ spec:
         - name: token
           projected:
             sources: [{ serviceAccountToken: { audience: grapevine, path: token, expirationSeconds: 3600 } }]
+---
+# Source: grapevine/templates/bridge.yaml
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: grapevine-bridge, namespace: grapevine-system }
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: { app.kubernetes.io/name: grapevine, app.kubernetes.io/component: bridge }
 ---
 # Source: grapevine/templates/bridge.yaml
 apiVersion: v1
@@ -259,6 +278,17 @@ spec:
             - { name: GRAPEVINE_KUBERNETES_AUTHORITY, value: "cluster" }
             - { name: GRAPEVINE_KUBERNETES_SECRETS, value: "false" }
             - { name: GRAPEVINE_KUBERNETES_GATEWAY_ADDRESSES, value: "" }
+          startupProbe:
+            httpGet: { host: 127.0.0.1, port: 15020, path: /healthz }
+            periodSeconds: 1
+            timeoutSeconds: 5
+            # A restart would not help a bridge that waits for its certificate.
+            failureThreshold: 86400
+          livenessProbe:
+            httpGet: { host: 127.0.0.1, port: 15020, path: /healthz }
+            timeoutSeconds: 10
+            failureThreshold: 6
+            terminationGracePeriodSeconds: 5
           readinessProbe:
             httpGet: { host: 127.0.0.1, port: 15020, path: /readyz }
             periodSeconds: 2
@@ -270,3 +300,4 @@ spec:
       volumes:
         - { name: data, emptyDir: {} }
         - { name: run, emptyDir: {} }
+

@@ -92,8 +92,12 @@ describe.skipIf(HAS_NO_LAB || !IS_LONG)("the verdict", () => {
         JSON.stringify(patch),
       );
     };
+    await east.apply([object("grapevine.dev/v1", "AccessPolicy", "watched/all", { spec: {} })]);
+    const status = () =>
+      east.kubectl("-n", "watched", "get", "accesspolicy/all", "-o=jsonpath={.status.conditions}");
     await onlyOn("n1");
     try {
+      await until(async () => expect(await status()).toMatch(/pods on n2.*NoAgent.*Effective/));
       expect(await until(titled("Pod watched/web is not captured"))).toMatchObject({
         reason: expect.stringContaining("No agent is ready"),
       });
@@ -101,5 +105,6 @@ describe.skipIf(HAS_NO_LAB || !IS_LONG)("the verdict", () => {
       await onlyOn(null);
       await rolledOut(east);
     }
+    await until(async () => expect(await status()).not.toContain("NoAgent"));
   });
 });

@@ -25,14 +25,19 @@ const blocks = [...readFileSync("docs/kubernetes.md", "utf8").matchAll(/^```sh\n
 const used = new Set<string>();
 let installedAtMs = 0;
 
+function blockWith(words: string): string {
+  const block = blocks.find((each) => each.includes(words));
+  if (block === undefined) throw new Error(`the guide has no block with "${words}"`);
+  return block;
+}
+
 /** Runs the block that contains these words. */
 function follow(
   words: string,
   host: Host = "lab",
   around = (block: string) => block,
 ): Promise<string> {
-  const block = blocks.find((each) => each.includes(words));
-  if (block === undefined) throw new Error(`the guide has no block with "${words}"`);
+  const block = blockWith(words);
   used.add(block);
   const env = {
     REGISTRY: "localhost",
@@ -100,8 +105,10 @@ describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
     installedAtMs = Date.now();
     await follow("create namespace bookstore");
     await follow("shift.yaml");
-    await until(async () => (await follow("grep -c")) === "5\n");
-    const shown = await follow("grapevine services", "lab", (block) => `set +e; ${block}`);
+    const [, promised] = /# (\d+)$/m.exec(blockWith("grep -c")) ?? [];
+    await until(async () => (await follow("grep -c")) === `${promised}\n`);
+    const shown = await follow("grapevine services");
+    expect(shown).toMatch(/^\W*The mesh is healthy/);
     expect(shown).toMatch(/^members +\d+ alive/m);
     expect(shown).toMatch(/reviews-v2-\S+ .*k8s-n[12]-[ab]/);
   });

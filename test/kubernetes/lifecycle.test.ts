@@ -1,11 +1,29 @@
 /** No call fails while the mesh or the cluster changes. The service has one replica and is guarded, and clients never retry. */
 import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  onTestFinished,
+} from "vitest";
 import { MANIFEST_FILE } from "../../packaging/kubernetes/manifest.ts";
 import { TOOLS_IMAGE } from "./images.ts";
 import { AGENT_IMAGE, type Host, until } from "./lab.ts";
-import { agentPods, CHART, ensureMesh, findings, grapevine, rolledOut, SYSTEM } from "./mesh.ts";
+import {
+  agentPods,
+  agentProcess,
+  CHART,
+  ensureMesh,
+  findings,
+  grapevine,
+  rolledOut,
+  SYSTEM,
+} from "./mesh.ts";
 import { east, HAS_NO_LAB, IS_LONG, lab } from "./shared-lab.ts";
 import {
   allReady,
@@ -43,12 +61,6 @@ function inPodsOf(node: Host, script: string): Promise<string> {
   return lab.run(node, ["sh", "-c", each, script]);
 }
 
-/** The unprivileged agent, as the lab's processes see it. */
-async function agentProcess(node: string): Promise<string> {
-  const script = `for pid in $(pgrep -u 47946 -f 'kubernetes node'); do grep -qzx NODE_NAME=${node} /proc/$pid/environ && echo $pid; done; true`;
-  return (await lab.run("lab", ["sh", "-c", script])).trim();
-}
-
 async function whenGuarded(): Promise<void> {
   await answers(east, WEB, "reviews", /sa\/web$/);
   await until(async () => {
@@ -75,6 +87,7 @@ async function expectNoRules(): Promise<void> {
   }
 }
 
+const policyStatus = () => east.kubectl("-n", "life", "get", "accesspolicy/all", "--no-headers");
 const uninstall = () => east.helm("uninstall", "grapevine", "-n", SYSTEM, "--wait");
 
 describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
@@ -145,10 +158,41 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
     expect(onOneNode).toMatch(/replicas: 1\n.*room for only 1 of 2 bridges/s);
   });
 
+  it("and stay guarded if another tool creates Helm's hook", async () => {
+    const before = await agentPods(east);
+    await east.apply(await east.helm("get", "hooks", "grapevine", "-n", SYSTEM));
+    const job = ["-n", SYSTEM, "job/grapevine-uninstall"];
+    await east.kubectl("wait", "--for=condition=Complete", "--timeout=200s", ...job);
+    expect(await agentPods(east)).toEqual(before);
+    expect(await east.kubectl("logs", ...job)).toContain("the agents stay");
+    expect(await policyStatus()).toMatch(/^all +True +Accepted/);
+  });
+
   it("through `helm uninstall`, which leaves no rules behind", async () => {
     await rolledOut(east);
     expect((await duringCalls("uninstall", uninstall)).failures).toEqual([]);
     await expectNoRules();
+    expect(await policyStatus()).toMatch(/^all +False +NoAgent/);
+  });
+
+  it.runIf(IS_LONG)("through `helm template | kubectl apply`, twice", async () => {
+    if ((await east.helm("list", "-n", SYSTEM, "--short")) !== "") await uninstall();
+    const render = (...args: string[]) =>
+      east.helm("template", "grapevine", CHART, "-n", SYSTEM, "--set=image.tag=test", ...args);
+    const input = await render();
+    onTestFinished(async () => {
+      await lab.run("lab", ["kubectl", "delete", "-f", "-"], { input });
+      await until(async () => (await east.kubectl("-n", SYSTEM, "get", "pods")) === "");
+    });
+    await east.apply(input);
+    await rolledOut(east);
+    await whenGuarded();
+    const again = async () => {
+      await east.apply(await render("--set=image.pullPolicy=Never"));
+      await rolledOut(east);
+    };
+    expect(await duringCalls("second apply", again)).toEqual(NONE);
+    expect(await policyStatus()).toMatch(/^all +True +Accepted/);
   });
 
   describe.runIf(IS_LONG)("with the plain manifest", () => {
@@ -209,13 +253,13 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
     const own = await east.kubectl("-n", "life", "get", "pod/web", "-o=jsonpath={.status.podIP}");
     await east.stopApiServer();
     try {
-      const crashed = await agentProcess("n1");
+      const crashed = await agentProcess(east, "n1");
       expect(crashed).toMatch(/^\d+$/);
       // To the next agent, this looks like a reboot.
       const input = JSON.stringify({ version: 1, content: "another" });
       await lab.run("n1", ["sh", "-c", "cat >/var/lib/grapevine-node/boot.json"], { input });
       await lab.run("lab", ["sh", "-c", `kill -KILL ${crashed}`]);
-      await until(async () => !(await agentProcess("n1")).split("\n").includes(crashed));
+      await until(async () => !(await agentProcess(east, "n1")).split("\n").includes(crashed));
       expect(
         await inPodsOf("n1", `ip address | grep -qF " ${own}/" && curl -sS -m 120 ${address} 2>&1`),
       ).toMatch(/life\/sa\/web/);
@@ -227,6 +271,9 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
     await until(async () =>
       (await titles()).includes("Pods started before the agent when n1 rebooted"),
     );
+    // The finding would outlast this file, and the guide promises a healthy mesh.
+    await east.kubectl("-n", SYSTEM, "delete", ...(await agentPods(east, "n1")));
+    await rolledOut(east);
   });
 
   it.runIf(OUTAGE_MS > 0)(

@@ -31,6 +31,12 @@ export async function agentPods(cluster: Cluster, node?: string): Promise<string
   return names.split("\n").filter((name) => name !== "");
 }
 
+/** The unprivileged agent, as the lab's processes see it. */
+export async function agentProcess({ lab }: Cluster, node: string): Promise<string> {
+  const script = `for pid in $(pgrep -u 47946 -f 'kubernetes node'); do grep -qzx NODE_NAME=${node} /proc/$pid/environ && echo $pid; done; true`;
+  return (await lab.run("lab", ["sh", "-c", script])).trim();
+}
+
 /** Runs a command at the agent of a node, and gives its output whatever its exit code. */
 export async function grapevine(cluster: Cluster, node: string, args: string): Promise<string> {
   const [pod] = await agentPods(cluster, node);

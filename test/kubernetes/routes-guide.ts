@@ -19,5 +19,5 @@ export function followGuide(
   mkdirSync(lab.file("operator"), { recursive: true });
   const script = `cd ${lab.file("operator")}; grapevine() { ${GRAPEVINE.join(" ")} "$@"; }\n${commands}`;
   const all = { ...env, GRAPEVINE_CA_PASSPHRASE: "", BRIDGE: ADDRESSES.n1, ...variables };
-  return lab.run("lab", ["sh", "-ec", script], { env: all });
+  return lab.run("lab", ["bash", "-eo", "pipefail", "-c", script], { env: all });
 }

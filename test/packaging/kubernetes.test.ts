@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { parse } from "yaml";
+import { parse, parseAllDocuments } from "yaml";
 import { VERSION } from "../../agent/version.ts";
 import { MANIFEST_FILE, renderManifest } from "../../packaging/kubernetes/manifest.ts";
 import { findProgram, isMissing } from "../programs/programs.ts";
@@ -29,4 +29,16 @@ it.skipIf(isMissing("helm"))("refuses each variable in `env` that it would overr
   expect(names).toContain("GRAPEVINE_CAPTURE_USER");
   for (const name of names)
     expect(render(name).stderr).toContain(`env.${name} would be overridden`);
+});
+
+it.skipIf(isMissing("helm"))("renders no hook for tools that would apply it", () => {
+  const args = ["template", "packaging/kubernetes/chart", "--set", "gateways.minAvailable=1"];
+  const env = { KUBECONFIG: "/dev/null" };
+  const { stdout } = spawnSync(findProgram("helm") ?? "helm", args, { encoding: "utf8", env });
+  const objects = parseAllDocuments(stdout).map((each) => each.toJS());
+  const titles = objects.map(({ kind, metadata }) => `${kind} ${metadata.name}`);
+  expect(titles.filter((title) => /Job|uninstall|Budget/.test(title)).sort()).toEqual([
+    "PodDisruptionBudget grapevine-bridge",
+    "PodDisruptionBudget grapevine-gateway",
+  ]);
 });

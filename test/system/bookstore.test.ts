@@ -16,7 +16,7 @@ describe.skipIf(lacksContainers() || isMissing("go", "python3"))("the bookstore"
   const visit = (user: string, rest = "storefront:9080/books/1") =>
     `podman exec shopper curl -sS -m 30 -H 'x-user: ${user}' ${rest}`;
   const versions = async (count: number) => {
-    const pages = await host.run(visit("anyone", `'storefront:9080/books/[1-${count}]'`));
+    const pages = await host.run(visit("anyone", `'storefront:9080/books/1#[1-${count}]'`));
     return pages.split("\n").map((page) => JSON.parse(page).reviews.version as string);
   };
 

@@ -28,6 +28,7 @@ export class ParentLink extends EventEmitter<{ engine: [] }> {
   readonly #channel: number;
   readonly #pending = new Map<number, PromiseWithResolvers<unknown>>();
   #lastId = 0;
+  #awaitedSinceMs = 0;
   /** Until the agent handles them, signals end it, as they would without a parent. */
   #onSignal = (signal: NodeJS.Signals): void => void process.kill(process.pid, signal);
 
@@ -42,6 +43,11 @@ export class ParentLink extends EventEmitter<{ engine: [] }> {
     });
   }
 
+  /** For how long the parent has owed an answer without giving any. */
+  get silentMs(): number {
+    return this.#pending.size === 0 ? 0 : performance.now() - this.#awaitedSinceMs;
+  }
+
   /** The end of the parent counts as SIGTERM. */
   onSignal(handler: (signal: NodeJS.Signals) => void): void {
     this.#onSignal = handler;
@@ -50,6 +56,7 @@ export class ParentLink extends EventEmitter<{ engine: [] }> {
   /** Descriptors in the result belong to the caller. */
   ask<Request extends ParentRequest>(request: Request): Promise<Yield<Request["kind"]>> {
     if (!process.connected) return Promise.reject(parentGone());
+    if (this.#pending.size === 0) this.#awaitedSinceMs = performance.now();
     this.#lastId += 1;
     const pending = Promise.withResolvers<unknown>();
     this.#pending.set(this.#lastId, pending);
@@ -81,6 +88,7 @@ export class ParentLink extends EventEmitter<{ engine: [] }> {
       const { id, value, descriptors, error } = message;
       const pending = this.#pending.get(id);
       this.#pending.delete(id);
+      this.#awaitedSinceMs = performance.now();
       try {
         if (error !== undefined) throw new Error(error);
         pending?.resolve(descriptors ? receiveDescriptors(this.#channel, descriptors) : value);

@@ -1,4 +1,5 @@
 /** The jobs of a running bridge. Both bridges admit namespaces and certify nodes; the holder of the Lease does the rest. */
+import { isDeepStrictEqual } from "node:util";
 import type { Logger } from "pino";
 import type { Credentials } from "../../../membership/trust/credentials.ts";
 import type { TrustLoop } from "../../../membership/trust/trust-loop.ts";
@@ -11,6 +12,8 @@ import type { Pod, Service } from "../objects.ts";
 import { Reconciler } from "../reconciler.ts";
 import { admitNamespaces } from "./admitter.ts";
 import { type ClusterObject, ClusterObjects } from "./cluster-objects.ts";
+import { type Coverage, findCoverage } from "./coverage.ts";
+import { forgetDeletedNodes, type Members } from "./deleted-nodes.ts";
 import { GatewayPorts } from "./gateway-ports.ts";
 import { type BridgeIdentity, limitsOf } from "./identity.ts";
 import { LEASE_RENEWAL_MS, Lease } from "./lease.ts";
@@ -40,6 +43,7 @@ export interface BridgeOptions {
   /** HOST:PORT at which nodes reach this bridge. */
   readonly address: string;
   readonly mesh: MeshAccess;
+  readonly members: Members;
   readonly join: (address: string) => void;
 }
 
@@ -52,6 +56,8 @@ export class Bridge {
   readonly #jobs = new Map<string, Reconciler>();
   readonly #refusals = new TroubleLog();
   #admissions: ReadonlySet<string> | undefined;
+  /** Undefined until the nodes and their agents are known. */
+  #coverage: Coverage | undefined;
   #routineAt = 0;
   #unsubscribe = () => {};
   readonly #timers: NodeJS.Timeout[] = [];
@@ -61,7 +67,7 @@ export class Bridge {
     this.#options = options;
     this.#watches = new Watches(api, logger);
     this.#lease = new Lease(api, settings.namespace, settings.name);
-    const untaint = this.#followNodes();
+    const untaint = this.#followNodes(() => publish());
     const admit = this.#followAdmissions(() => publish());
     this.#objects = new ClusterObjects(this.#watches, settings.readsSecrets, (kind) => {
       if (kind === "Namespace") admit();
@@ -119,7 +125,8 @@ export class Bridge {
     let isInformed = false;
     // A job of its own, so that a slow API server delays no route.
     const report = this.#job("write the status of objects", async () => {
-      if (!this.#lease.isHeld) return;
+      const coverage = this.#coverage;
+      if (!this.#lease.isHeld || coverage === undefined) return;
       const current = outcomes;
       const documents = current.flatMap(({ source, document }) =>
         document !== undefined && hasStatusField(source.kind) ? document : [],
@@ -128,7 +135,8 @@ export class Bridge {
       // The next run is requested already, and has documents that are still in force.
       if (current !== outcomes || !publisher.areInForce(documents)) return;
       const statuses = mesh.policies.statuses(documents, (gateway) => ports.of(gateway));
-      await writeStatuses(api, current, new Map(documents.map((each, at) => [each, statuses[at]])));
+      const byDocument = new Map(documents.map((each, at) => [each, statuses[at]]));
+      await writeStatuses(api, current, byDocument, coverage);
     });
     const publish = this.#job("sign the cluster's objects", async () => {
       const snapshot = this.#objects.snapshot();
@@ -180,18 +188,35 @@ export class Bridge {
     return admit;
   }
 
-  #followNodes(): () => void {
-    const { api, settings } = this.#options;
-    let nodes: readonly Node[] = [];
-    let agents: readonly Pod[] = [];
+  #followNodes(onCoverage: () => void): () => void {
+    const { api, settings, members, logger } = this.#options;
+    let nodes: readonly Node[] | undefined;
+    let agents: readonly Pod[] | undefined;
     const untaint = this.#job("remove a node's taint", async () => {
-      if (this.#lease.isHeld) await removeTaints(api, nodes, agents);
+      if (this.#lease.isHeld) await removeTaints(api, nodes ?? [], agents ?? []);
     });
+    const survey = this.#job("find the pods that have no agent", async () => {
+      if (nodes === undefined || agents === undefined) return;
+      const former = this.#coverage;
+      this.#coverage = await findCoverage(api, nodes, agents);
+      if (!isDeepStrictEqual(former, this.#coverage)) onCoverage();
+    });
+    const forget = this.#job("forget deleted nodes", async () => {
+      // A list that is out of date may lack a new node.
+      if (!this.#lease.isHeld || nodes === undefined || this.#watches.problems.length > 0) return;
+      for (const name of forgetDeletedNodes(members, settings.cluster, nodes)) {
+        logger.info(`forgot ${name}, because its node was deleted`);
+      }
+    });
+    // Pods are not watched, and members die some time after their nodes.
+    this.#every(MAINTENANCE_MS, survey);
+    this.#every(MAINTENANCE_MS, forget);
     this.#watches.add<Node>("/api/v1/nodes", {
       trim: ({ metadata: { name, resourceVersion = "" }, spec = {} }) => {
         return { metadata: { name, resourceVersion }, spec };
       },
       onChange: (items) => {
+        if (nodes === undefined) survey();
         nodes = items;
         untaint();
       },
@@ -200,6 +225,7 @@ export class Bridge {
       fieldSelector: `spec.serviceAccountName=${AGENT_ACCOUNT}`,
       onChange: (items) => {
         agents = items;
+        survey();
         untaint();
       },
     });

@@ -15,6 +15,7 @@ import type { ParentRef } from "../../../policies/routes/specs.ts";
 import { hasStatus, type KubernetesApi } from "../../../transport/kubernetes/api.ts";
 import { GATEWAY_LABEL } from "../installation.ts";
 import { type Fields, pathOf } from "./cluster-objects.ts";
+import { type Coverage, conditionsOf } from "./coverage.ts";
 import type { Outcome } from "./publisher.ts";
 import { isOwnKind, isRouteKind } from "./selection.ts";
 
@@ -43,12 +44,14 @@ export async function writeStatuses(
   api: KubernetesApi,
   outcomes: readonly Outcome[],
   statuses: ReadonlyMap<PolicyDocument | undefined, Fields | undefined>,
+  coverage: Coverage,
 ): Promise<void> {
   const waiting = outcomes.filter(({ source }) => hasStatusField(source.kind)).values();
   const failures: unknown[] = [];
   const work = async () => {
     for (const outcome of waiting) {
-      const status = statusPatchOf(outcome, statuses.get(outcome.document), Date.now());
+      const gaps = outcome.document === undefined ? [] : conditionsOf(outcome.source, coverage);
+      const status = statusPatchOf(outcome, statuses.get(outcome.document), Date.now(), gaps);
       if (status === undefined) continue;
       const metadata = { resourceVersion: outcome.source.metadata.resourceVersion };
       await api.patch(`${pathOf(outcome.source)}/status`, { metadata, status }).catch((error) => {
@@ -66,12 +69,14 @@ export function statusPatchOf(
   outcome: Outcome,
   mesh: Entry | undefined,
   nowMs: number,
+  gaps: readonly Condition[] = [],
 ): Fields | undefined {
   const { source, refusal, notes = [] } = outcome;
   const { kind, status: former = {}, metadata } = source;
   const general: Condition[] = [
     ...(refusal ? [{ type: "Accepted", status: "False" as const, ...refusal }] : []),
     ...(mesh?.conditions ?? []),
+    ...gaps,
     ...notes.map(
       (message): Condition => ({
         type: "Effective",

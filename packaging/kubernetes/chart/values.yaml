@@ -52,3 +52,7 @@ gateways:
   secrets: false
   # Gateways that name no address get one of these each; the gateway nodes must have them.
   addresses: []
+  # Drains leave this many gateway nodes in service. Label at least one more first. 0: no budget.
+  minAvailable: 0
+  # For that budget, if the gateway nodes have taints.
+  tolerations: []

@@ -26,6 +26,11 @@ securityContext:
 {{ ternary "[::]" "127.0.0.1" .Values.exposeAdmin }}
 {{- end }}
 
+{{/* The agent touches this file every second. An image of an earlier release has none, and passes. */}}
+{{- define "grapevine.hasHeartbeat" -}}
+{ ! beat=`stat -c %Y /run/grapevine/alive` || test `date +%s` -le `expr $beat + 15`; }
+{{- end }}
+
 {{- define "grapevine.env" -}}
 - { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
 - { name: NODE_IP, valueFrom: { fieldRef: { fieldPath: status.hostIP } } }

@@ -77,8 +77,17 @@ spec:
             # A restart would not help an agent that waits for a bridge.
             failureThreshold: 86400
           readinessProbe:
-            exec: { command: [test, -e, /run/grapevine/ready] }
+            exec: { command: [sh, -c, 'test -e /run/grapevine/ready && {{ include "grapevine.hasHeartbeat" . }}'] }
+            periodSeconds: 5
             timeoutSeconds: 5
+            failureThreshold: 2
+          livenessProbe:
+            exec: { command: [sh, -c, '{{ include "grapevine.hasHeartbeat" . }}'] }
+            periodSeconds: 5
+            timeoutSeconds: 20
+            failureThreshold: 4
+            # A frozen agent cannot drain.
+            terminationGracePeriodSeconds: 5
           resources: {{ toJson .Values.agent.resources }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/grapevine }

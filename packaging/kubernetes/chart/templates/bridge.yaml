@@ -105,6 +105,17 @@ spec:
             - { name: GRAPEVINE_KUBERNETES_AUTHORITY, value: {{ quote .Values.authority }} }
             - { name: GRAPEVINE_KUBERNETES_SECRETS, value: {{ quote .Values.gateways.secrets }} }
             - { name: GRAPEVINE_KUBERNETES_GATEWAY_ADDRESSES, value: {{ join "," .Values.gateways.addresses | quote }} }
+          startupProbe:
+            httpGet: { host: 127.0.0.1, port: 15020, path: /healthz }
+            periodSeconds: 1
+            timeoutSeconds: 5
+            # A restart would not help a bridge that waits for its certificate.
+            failureThreshold: 86400
+          livenessProbe:
+            httpGet: { host: 127.0.0.1, port: 15020, path: /healthz }
+            timeoutSeconds: 10
+            failureThreshold: 6
+            terminationGracePeriodSeconds: 5
           readinessProbe:
             httpGet: { host: 127.0.0.1, port: 15020, path: /readyz }
             periodSeconds: 2
@@ -116,3 +127,12 @@ spec:
       volumes:
         - { name: data, emptyDir: {} }
         - { name: run, emptyDir: {} }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: grapevine-bridge, namespace: {{ .Release.Namespace }} }
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: {{ include "grapevine.labels" "bridge" }}

@@ -1,3 +1,5 @@
+{{- /* `helm template` prints hooks like any other object, and whatever applied this one would run it. It cannot look anything up. */ -}}
+{{- if lookup "v1" "Namespace" "" "kube-system" -}}
 {{- $hook := `{ helm.sh/hook: pre-delete, helm.sh/hook-delete-policy: "before-hook-creation,hook-succeeded" }` -}}
 # Agents remove their rules only if they can see that their DaemonSet is being deleted, so it must go before their RBAC.
 apiVersion: v1
@@ -10,6 +12,7 @@ metadata: { name: grapevine-uninstall, namespace: {{ .Release.Namespace }} }
 rules:
   - { apiGroups: [apps], resources: [daemonsets], resourceNames: [grapevine-agent], verbs: [get, delete] }
   - { apiGroups: [""], resources: [configmaps], resourceNames: [grapevine-namespaces], verbs: [patch] }
+  - { apiGroups: [batch], resources: [jobs], resourceNames: [grapevine-uninstall], verbs: [get] }
 ---
 {{ include "grapevine.binding" (list . "grapevine-uninstall" "Role") }}
 ---
@@ -41,4 +44,7 @@ spec:
         - name: uninstall
           {{- include "grapevine.image" . | nindent 10 }}
           args: [kubernetes, uninstall, {{ .Release.Namespace }}]
+          # Not a flag, which the image of an earlier release would refuse.
+          env: [{ name: GRAPEVINE_HOOK_JOB, value: grapevine-uninstall }]
           {{- include "grapevine.unprivileged" . | nindent 10 }}
+{{- end }}
