@@ -28,7 +28,10 @@ function definitionOf(kind: string): object {
     return { name, type: "string", jsonPath, priority };
   };
   const age = { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" };
-  const columns = [accepted("Accepted", "status"), accepted("Reason", "reason"), age];
+  // An accepted policy can still be without effect. That condition exists only while it is false.
+  const jsonPath = '.status.conditions[?(@.type=="Effective")].reason';
+  const warning = { name: "Warning", type: "string", jsonPath };
+  const columns = [accepted("Accepted", "status"), accepted("Reason", "reason"), age, warning];
   const version = {
     name: "v1",
     served: true,

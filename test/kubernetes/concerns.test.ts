@@ -1,7 +1,7 @@
 /** What the bridges find that no node's agent can. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { until } from "./lab.ts";
-import { ensureMesh, findings, grapevine, rolledOut, SYSTEM } from "./mesh.ts";
+import { agentPods, ensureMesh, findings, grapevine, rolledOut, SYSTEM } from "./mesh.ts";
 import { east, HAS_NO_LAB, IS_LONG } from "./shared-lab.ts";
 import { allReady, answers, curl, ECHO_CONTAINER, echoService, object, pod } from "./workloads.ts";
 
@@ -98,11 +98,26 @@ describe.skipIf(HAS_NO_LAB || !IS_LONG)("the verdict", () => {
     await onlyOn("n1");
     try {
       await until(async () => expect(await status()).toMatch(/pods on n2.*NoAgent.*Effective/));
+      expect(await east.kubectl("-n", "watched", "get", "accesspolicies")).toMatch(/NoAgent$/m);
       expect(await until(titled("Pod watched/web is not captured"))).toMatchObject({
         reason: expect.stringContaining("No agent is ready"),
       });
     } finally {
+      const leaving = await agentPods(east, "n1");
       await onlyOn(null);
+      // If two pods become ready within minReadySeconds, Kubernetes waits for an event before it ends a predecessor.
+      await until(async () => {
+        const annotation = `test/nudge=${Date.now()}`;
+        await east.kubectl(
+          "-n",
+          SYSTEM,
+          "annotate",
+          "--overwrite",
+          "ds/grapevine-agent",
+          annotation,
+        );
+        return (await agentPods(east, "n1")).every((name) => !leaving.includes(name));
+      });
       await rolledOut(east);
     }
     await until(async () => expect(await status()).not.toContain("NoAgent"));

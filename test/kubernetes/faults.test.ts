@@ -79,6 +79,12 @@ describe.skipIf(HAS_NO_LAB || !IS_LONG)("a cluster", () => {
 
     it("leaves an agent alone that gets a twentieth of the time", async () => {
       const before = await restarts();
+      const [name] = await agentPods(east, "n1");
+      const failedProbes = async () => {
+        const events = await inSystem("events", `--for=${name}`, "-o=json");
+        return events.match(/Liveness probe failed/g)?.length ?? 0;
+      };
+      const failedBefore = await failedProbes();
       const agent = await agentProcess(east, "n1");
       for (let round = 0; round < 5; round += 1) {
         await signal("STOP", agent);
@@ -87,7 +93,7 @@ describe.skipIf(HAS_NO_LAB || !IS_LONG)("a cluster", () => {
         await delay(500);
       }
       expect(await restarts()).toBe(before);
-      expect(await inSystem("get", "events")).not.toMatch(/Liveness probe failed.*agent/);
+      expect(await failedProbes()).toBe(failedBefore);
       expect(await agentProcess(east, "n1")).toBe(agent);
     });
 
@@ -130,6 +136,8 @@ describe.skipIf(HAS_NO_LAB || !IS_LONG)("a cluster", () => {
       await east.apply([object("v1", "Node", "n2", node)]);
       await signal("CONT", `${kubelet} ${agent}`);
     }
+    // Until its kubelet has reported, the new object has no room for pods.
+    await east.kubectl("wait", "node/n2", "--for=condition=Ready", "--timeout=120s");
     await until(async () => /k8s-n2-[ab] +alive/.test(await members()));
     await rolledOut(east);
   });

@@ -12,6 +12,7 @@ import { installGatewayApi } from "./gateway-api.ts";
 import { addProgram, toolsImage } from "./images.ts";
 import { ADDRESSES, type Host, until } from "./lab.ts";
 import { grapevine, rolledOut } from "./mesh.ts";
+import { COMPLAINT, runAsReader } from "./reader.ts";
 import { east, HAS_NO_LAB, lab } from "./shared-lab.ts";
 import { answers, curl } from "./workloads.ts";
 
@@ -19,9 +20,8 @@ const SHOP = "examples/bookstore";
 const SHOPPER = "bookstore/shopper";
 const PYTHON = "/usr/bin/python3";
 const work = lab.file("guide");
-const blocks = [...readFileSync("docs/kubernetes.md", "utf8").matchAll(/^```sh\n(.*?)^```/gms)].map(
-  ([, text]) => text ?? "",
-);
+const GUIDE = readFileSync("docs/kubernetes.md", "utf8");
+const blocks = [...GUIDE.matchAll(/^```sh\n(.*?)^```/gms)].map(([, text]) => text ?? "");
 const used = new Set<string>();
 let installedAtMs = 0;
 
@@ -46,7 +46,7 @@ function follow(
     GRAPEVINE_CA_PASSPHRASE: "",
   };
   const script = `cd ${work}; PATH=${work}/bin:$PATH; ${around(block)}`;
-  return lab.run(host, ["bash", "-eo", "pipefail", "-c", script], { env });
+  return runAsReader(lab, host, script, env);
 }
 
 async function loadShop(): Promise<void> {
@@ -107,6 +107,10 @@ describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
     await follow("shift.yaml");
     const [, promised] = /# (\d+)$/m.exec(blockWith("grep -c")) ?? [];
     await until(async () => (await follow("grep -c")) === `${promised}\n`);
+    // The route has arrived. A random split would not give that count again and again.
+    for (let round = 0; round < 3; round += 1)
+      expect(await follow("grep -c")).toBe(`${promised}\n`);
+    expect((await pages(20)).match(/Middlemarch.*"v[12]"/g)).toHaveLength(20);
     const shown = await follow("grapevine services");
     expect(shown).toMatch(/^\W*The mesh is healthy/);
     expect(shown).toMatch(/^members +\d+ alive/m);
@@ -137,6 +141,13 @@ describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
       "http://ratings.bookstore.mesh:9080/ratings/1",
     ];
     expect(await until(() => lab.run("h1", fromHost))).toContain('"stars":5');
+    // In a lab that is kept, agents still look for the host of an earlier run.
+    const log = readFileSync(join(work, "h1.log"), "utf8").replace(
+      /.*expected at this address.*/g,
+      "",
+    );
+    expect(log.match(COMPLAINT)).toBeNull();
+    expect(await follow("grapevine services")).toMatch(/^\W*The mesh is healthy/);
     expect(blocks.filter((block) => !used.has(block))).toEqual([]);
   });
 
@@ -216,5 +227,15 @@ describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
     await apply("access");
     await answers(east, SHOPPER, "ratings:9080/ratings/1", /does not admit/);
     await answers(east, SHOPPER, as("anyone", SECOND), /"stars":5/);
+  });
+
+  it("accepts the policies under Protection, and lists the ports that they close", async () => {
+    await east.apply(/^```yaml\n(.*?)^```/ms.exec(GUIDE)?.[1] ?? "");
+    const accepted = ["wait", "--for=condition=Accepted", "accesspolicy/metrics", "--timeout=90s"];
+    await east.kubectl("-n", "bookstore", ...accepted);
+    const [, command] = /^\$ (.*kubernetes ports)$/m.exec(GUIDE) ?? [];
+    const shown = await runAsReader(lab, "lab", `PATH=${work}/bin:$PATH; ${command}`);
+    expect(shown).toMatch(/^bookstore\/ratings-\S+ +9080 +refused +reachable +ratings$/m);
+    expect(shown).toMatch(/^bookstore\/shopper +others +refused +closed/m);
   });
 });

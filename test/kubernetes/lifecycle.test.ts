@@ -88,7 +88,12 @@ async function expectNoRules(): Promise<void> {
 }
 
 const policyStatus = () => east.kubectl("-n", "life", "get", "accesspolicy/all", "--no-headers");
-const uninstall = () => east.helm("uninstall", "grapevine", "-n", SYSTEM, "--wait");
+const statusBecomes = (pattern: RegExp) =>
+  until(async () => expect(await policyStatus()).toMatch(pattern));
+/** The last column, with a warning, is empty. */
+const ENFORCED = /^all +True +Accepted +\S+\s*$/;
+const uninstall = (...flags: string[]) =>
+  east.helm("uninstall", "grapevine", "-n", SYSTEM, "--wait", ...flags);
 
 describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
   const NONE = { failures: [], plaintext: 0 };
@@ -165,7 +170,7 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
     await east.kubectl("wait", "--for=condition=Complete", "--timeout=200s", ...job);
     expect(await agentPods(east)).toEqual(before);
     expect(await east.kubectl("logs", ...job)).toContain("the agents stay");
-    expect(await policyStatus()).toMatch(/^all +True +Accepted/);
+    await statusBecomes(ENFORCED);
   });
 
   it("through `helm uninstall`, which leaves no rules behind", async () => {
@@ -192,7 +197,24 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
       await rolledOut(east);
     };
     expect(await duringCalls("second apply", again)).toEqual(NONE);
-    expect(await policyStatus()).toMatch(/^all +True +Accepted/);
+    await statusBecomes(ENFORCED);
+    // What the hook did when it was applied, and the remedy.
+    await east.kubectl("-n", SYSTEM, "delete", "daemonset/grapevine-agent", "--cascade=foreground");
+    await statusBecomes(/^all +False +NoAgent/);
+    await east.apply(input);
+    await whenGuarded();
+    await statusBecomes(ENFORCED);
+  });
+
+  it.runIf(IS_LONG)("through an uninstall by a tool that runs no hook", async () => {
+    await ensureMesh(east);
+    await whenGuarded();
+    const change = async () => {
+      await uninstall("--no-hooks");
+      await until(async () => (await agentPods(east)).length === 0);
+    };
+    expect((await duringCalls("no hook", change)).failures).toEqual([]);
+    await expectNoRules();
   });
 
   describe.runIf(IS_LONG)("with the plain manifest", () => {
@@ -243,6 +265,7 @@ describe.skipIf(HAS_NO_LAB)("calls go on", { timeout: 1_200_000 }, () => {
   it("without the API server, also after a crash of the caller's agent", async () => {
     await ensureMesh(east);
     await answers(east, WEB, "reviews", /sa\/web$/);
+    await statusBecomes(ENFORCED);
     const address = await east.kubectl(
       "-n",
       "life",

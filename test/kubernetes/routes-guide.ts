@@ -2,6 +2,7 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { ADDRESSES, type Cluster } from "./lab.ts";
+import { runAsReader } from "./reader.ts";
 
 /** The command of this checkout. */
 export const GRAPEVINE = ["node", resolve("cli/grapevine.js")];
@@ -19,5 +20,5 @@ export function followGuide(
   mkdirSync(lab.file("operator"), { recursive: true });
   const script = `cd ${lab.file("operator")}; grapevine() { ${GRAPEVINE.join(" ")} "$@"; }\n${commands}`;
   const all = { ...env, GRAPEVINE_CA_PASSPHRASE: "", BRIDGE: ADDRESSES.n1, ...variables };
-  return lab.run("lab", ["bash", "-eo", "pipefail", "-c", script], { env: all });
+  return runAsReader(lab, "lab", script, all);
 }

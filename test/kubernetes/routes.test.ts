@@ -51,7 +51,9 @@ describe.skipIf(HAS_NO_LAB || HAS_NO_GO)("the bridges", () => {
   afterAll(() => east.kubectl("delete", "namespace", "books", "--wait=false"));
 
   it("put routes and policies in force, and say so", async () => {
-    expect(await followGuide(east, "Routes and policies")).toMatch(/reviews +True +Accepted/);
+    expect(await followGuide(east, "Routes and policies")).toMatch(
+      /reviews +True +Accepted +\S+ *$/m,
+    );
     await answers(east, WEB, "reviews/next", /^reviews-v2 /);
     await answers(east, "books/reviews-v2", "reviews", /does not admit GET/);
     const status = () => inBooks("get", "httproute/reviews", "-o", "jsonpath={.status.parents}");

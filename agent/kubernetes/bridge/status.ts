@@ -14,7 +14,7 @@ import { GATEWAY_CONTROLLER } from "../../../policies/gateways/gateway-status.ts
 import type { ParentRef } from "../../../policies/routes/specs.ts";
 import { hasStatus, type KubernetesApi } from "../../../transport/kubernetes/api.ts";
 import { GATEWAY_LABEL } from "../installation.ts";
-import { type Fields, pathOf } from "./cluster-objects.ts";
+import { type ClusterObject, type Fields, pathOf } from "./cluster-objects.ts";
 import { type Coverage, conditionsOf } from "./coverage.ts";
 import type { Outcome } from "./publisher.ts";
 import { isOwnKind, isRouteKind } from "./selection.ts";
@@ -75,8 +75,8 @@ export function statusPatchOf(
   const { kind, status: former = {}, metadata } = source;
   const general: Condition[] = [
     ...(refusal ? [{ type: "Accepted", status: "False" as const, ...refusal }] : []),
-    ...(mesh?.conditions ?? []),
     ...gaps,
+    ...(mesh?.conditions ?? []).filter((condition) => holdsInCluster(condition, source)),
     ...notes.map(
       (message): Condition => ({
         type: "Effective",
@@ -126,6 +126,13 @@ export function statusPatchOf(
   }
   const isKept = ([field, value]: [string, unknown]) => isDeepStrictEqual(value, former[field]);
   return Object.entries(patch).every(isKept) ? undefined : patch;
+}
+
+/** An AccessPolicy for a whole namespace guards its pods, even if it has no Service. */
+function holdsInCluster({ reason }: Condition, { kind, spec }: ClusterObject): boolean {
+  if (kind !== "AccessPolicy" || reason !== "TargetNotFound") return true;
+  const targets = spec?.["targetRefs"];
+  return Array.isArray(targets) && targets.length > 0;
 }
 
 function entriesOf(status: Fields | undefined, field: string): readonly Entry[] {

@@ -172,6 +172,27 @@ describe("the status", () => {
     const patch = statusPatchOf({ source: objectOf("AccessPolicy shop/web") }, { ancestors }, 0);
     expect(patch?.["conditions"]).toMatchObject([missing]);
   });
+
+  const idle = (reason: string) => {
+    return { type: "Effective", status: "False", reason, message: reason } as const;
+  };
+
+  test("names a missing agent before any other reason", () => {
+    const source = objectOf("RateLimit shop/all");
+    const mesh = { conditions: [idle("TargetNotFound")] };
+    expect(statusPatchOf({ source }, mesh, 0, [idle("NoAgent")])?.["conditions"]).toMatchObject([
+      accepted,
+      { reason: "NoAgent", message: "NoAgent; TargetNotFound" },
+    ]);
+  });
+
+  test("of a policy that closes a namespace asks for no Service", () => {
+    const mesh = { conditions: [idle("TargetNotFound")] };
+    const conditionsWith = (spec: Fields) =>
+      statusPatchOf({ source: objectOf("AccessPolicy shop/all", spec) }, mesh, 0)?.["conditions"];
+    expect(conditionsWith({})).toMatchObject([accepted]);
+    expect(conditionsWith({ targetRefs: [{ name: "web" }] })).toHaveLength(2);
+  });
 });
 
 test("a policy says so if its namespace is labelled, but kept out", () => {

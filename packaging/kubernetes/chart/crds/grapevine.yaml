@@ -27,6 +27,9 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Warning
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Effective")].reason
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].message
@@ -204,6 +207,9 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Warning
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Effective")].reason
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].message
@@ -336,6 +342,9 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Warning
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Effective")].reason
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].message
@@ -444,6 +453,9 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Warning
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Effective")].reason
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].message
@@ -541,6 +553,9 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
+        - name: Warning
+          type: string
+          jsonPath: .status.conditions[?(@.type=="Effective")].reason
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Accepted")].message
