@@ -1,7 +1,7 @@
 /**
  * `npm run programs` installs the programs that tests need and that are missing, where apt-get and the
- * rights for it exist, takes Kubernetes from conda-forge, and builds Prometheus 3. It never fails: tests leave out what they
- * cannot run, and say so.
+ * rights for it exist, takes Kubernetes from conda-forge, unpacks Docker, and builds Prometheus 3. It never fails:
+ * tests leave out what they cannot run, and say so.
  */
 import { spawnSync } from "node:child_process";
 import { buildPrometheus } from "./build-prometheus.ts";
@@ -13,6 +13,7 @@ import {
   PROGRAMS,
   packagesOf,
 } from "./programs.ts";
+import { unpackDocker } from "./unpack-docker.ts";
 
 const ENVIRONMENT = [
   "DEBIAN_FRONTEND=noninteractive",
@@ -42,5 +43,10 @@ if (process.platform === "linux" && fromConda.some((each) => findProgram(each) =
   process.stdout.write(`Installing what the tests need, with micromamba: ${specs.join(" ")}\n`);
   const create = ["create", "-qy", "-p", CONDA_PREFIX, "--override-channels", "-c", "conda-forge"];
   spawnSync("micromamba", [...create, ...specs], { stdio: ["ignore", "ignore", "inherit"] });
+}
+if (process.platform === "linux" && findProgram("dockerd") === undefined) {
+  process.stdout.write("Unpacking what the tests need: docker.io\n");
+  // The lists of packages may be missing or out of date.
+  if (!unpackDocker() && aptGet("update")) unpackDocker();
 }
 if (findProgram("prometheus3") === undefined) buildPrometheus();

@@ -51,8 +51,11 @@ export type CondaProgram = keyof typeof CONDA_PACKAGES;
 /** It lies outside the checkout, because it is large and `npm ci` would remove it. */
 export const CONDA_PREFIX = join(homedir(), ".cache/grapevine/kubernetes-1.34");
 export const CONDA_BIN = join(CONDA_PREFIX, "bin");
+/** Debian's docker.io is unpacked here: installing it would start a daemon, or remove another Docker. */
+export const DOCKER_ROOT = join(homedir(), ".cache/grapevine/docker");
+export const DOCKER_PATH = ["usr/sbin", "usr/bin"].map((folder) => join(DOCKER_ROOT, folder));
 /** Debian has no prometheus3; `npm run programs` builds it. */
-export type Program = PackagedProgram | CondaProgram | "prometheus3";
+export type Program = PackagedProgram | CondaProgram | "prometheus3" | "dockerd";
 /** The folder of the programs that are built. */
 export const BUILT = fileURLToPath(new URL("../../node_modules/.cache/programs", import.meta.url));
 
@@ -80,7 +83,9 @@ export function findProgram(program: Program): string | undefined {
   ];
   const names = [program, ...(ALIASES[program] ?? [])];
   return names
-    .flatMap((name) => folders.map((folder) => join(folder, name)))
+    .flatMap((name) =>
+      (program === "dockerd" ? DOCKER_PATH : folders).map((folder) => join(folder, name)),
+    )
     .find((file) => isExecutable(file));
 }
 

@@ -17,7 +17,9 @@ export function setup({ vitest }: TestProject): () => void {
           ? "npm run programs, which needs Go"
           : isFromConda(program)
             ? "npm run programs, which needs micromamba"
-            : `apt-get install ${packagesOf([program]).join(" ")}`;
+            : program === "dockerd"
+              ? "npm run programs, which needs apt-get"
+              : `apt-get install ${packagesOf([program]).join(" ")}`;
       process.stdout.write(`NOT TESTED: ${program} is missing; install it with: ${remedy}\n`);
     }
     // A name pattern skips all other tests.
