@@ -40,6 +40,7 @@ export async function runParent(config: AgentConfig): Promise<number> {
   handOverFolders(config, user);
   const privileged = new Privileged(
     isNode ? "node" : config.capture === "host" ? "host" : "containers",
+    config.capture === "docker" || config.capture === "podman" ? config.capture : undefined,
   );
   const [channel, theirs] = openDescriptorChannel();
   const agent = startAgent(config, user, theirs);

@@ -1,5 +1,5 @@
 /**
- * A host with Podman, in namespaces of its own: whatever runs there sees none of this machine's processes,
+ * A host with Podman or Docker, in namespaces of its own: whatever runs there sees none of this machine's processes,
  * sockets or networks, and ends with it. Its one image is nearly empty; containers get this machine's /usr.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
@@ -19,18 +19,27 @@ import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { CHECKOUT, CLI } from "../integration/fleet.ts";
-import { findProgram, isMissing } from "../programs/programs.ts";
+import { DOCKER_PATH, findProgram, isMissing } from "../programs/programs.ts";
+import { configureDocker, DOCKER_SOCKET } from "./docker-files.ts";
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url)).replace(/\/$/, "");
 /** The same inside a host, for users who may not enter the folders above it. */
 export const PUBLIC_ROOT = "/run/checkout";
 export const IMAGE = "localhost/tools";
+export const IS_LONG = process.env["GRAPEVINE_TEST_LONG"] === "1";
 const SETUP = fileURLToPath(new URL("host.sh", import.meta.url));
 const WAIT_MS_MAX = 60_000;
 const POLL_MS = 100;
 
+const isRoot = process.platform === "linux" && process.getuid?.() === 0;
+
+export type Engine = "podman" | "docker";
+
+export function lacksDocker(): boolean {
+  return isMissing("dockerd", "containerd", "crun", "nft", "ip", "curl", "iptables") || !isRoot;
+}
+
 export function lacksContainers(): boolean {
-  const isRoot = process.platform === "linux" && process.getuid?.() === 0;
   return (
     isMissing(
       "podman",
@@ -68,11 +77,14 @@ export class ContainerHost implements AsyncDisposable {
   readonly folder = mkdtempSync(join(tmpdir(), "grapevine-containers-"));
   /** The flags with which a container of IMAGE gets its programs. */
   volumes = "";
+  /** Also the name of its command. */
+  readonly engine: Engine;
   readonly #init: ChildProcess;
   readonly #env: NodeJS.ProcessEnv;
   #enter: readonly string[] = [];
 
-  private constructor() {
+  private constructor(engine: Engine) {
+    this.engine = engine;
     // The agent runs as another user.
     chmodSync(this.folder, 0o755);
     const bin = join(this.folder, "bin");
@@ -80,14 +92,16 @@ export class ContainerHost implements AsyncDisposable {
     writeFileSync(join(bin, "grapevine"), `#!/bin/sh\nexec node ${this.#command()} "$@"\n`, {
       mode: 0o755,
     });
+    const own = [bin, ...(engine === "docker" ? DOCKER_PATH : [])].join(":");
     this.#env = {
-      PATH: `${bin}:/run/node:${process.env["PATH"]}:/usr/sbin:/sbin`,
+      PATH: `${own}:/run/node:${process.env["PATH"]}:/usr/sbin:/sbin`,
       HOME: this.folder,
       TMPDIR: "/run/tmp",
       NODE_COMPILE_CACHE: "/run/tmp",
       NO_COLOR: "1",
       CONTAINERS_CONF: join(this.folder, "containers.conf"),
       CONTAINERS_STORAGE_CONF: join(this.folder, "storage.conf"),
+      DOCKER_HOST: `unix://${DOCKER_SOCKET}`,
     };
     const namespaces = [
       "--pid",
@@ -109,8 +123,11 @@ export class ContainerHost implements AsyncDisposable {
   }
 
   /** `mounts`: further paths of this machine that all containers can read. */
-  static async start(mounts: readonly string[] = []): Promise<ContainerHost> {
-    const host = new ContainerHost();
+  static async start(
+    mounts: readonly string[] = [],
+    engine: Engine = "podman",
+  ): Promise<ContainerHost> {
+    const host = new ContainerHost(engine);
     try {
       await host.#boot(mounts);
       return host;
@@ -182,6 +199,14 @@ export class ContainerHost implements AsyncDisposable {
     return engine;
   }
 
+  /** At its usual socket in this host's own /run. */
+  async startDocker(flags = ""): Promise<Started> {
+    const config = `--config-file ${this.folder}/daemon.json`;
+    const engine = await this.start(`dockerd ${config} ${flags}`, /API listen on/);
+    if ((await this.run(`docker images --quiet ${IMAGE}`)) === "") await this.#importImage();
+    return engine;
+  }
+
   async startAgent(flags: string): Promise<StartedAgent> {
     const started = await this.start(`grapevine agent ${flags}`, /agent ready pid=\d+ /);
     return { ...started, agentPid: Number(/ready pid=(\d+)/.exec(started.output())?.[1]) };
@@ -248,12 +273,23 @@ export class ContainerHost implements AsyncDisposable {
     const mounts = [...new Set([...shared, ...further])];
     // As defaults of Podman's configuration, they would be mounted twice in a pod.
     this.volumes = mounts.map((each) => `--volume ${each}:${each}:ro`).join(" ");
-    this.#configure();
-    const path = `ENV PATH=${dirname(process.execPath)}:/usr/bin:/usr/sbin`;
-    await this.run(`tar -C ${image} -c . | podman import --quiet --change '${path}' - ${IMAGE}`);
+    if (this.engine === "docker") {
+      configureDocker(this.folder);
+      await this.start(`containerd --config ${this.folder}/containerd.toml`, /successfully booted/);
+    } else {
+      this.#configurePodman();
+      await this.#importImage();
+    }
   }
 
-  #configure(): void {
+  async #importImage(): Promise<void> {
+    const path = `ENV PATH=${dirname(process.execPath)}:/usr/bin:/usr/sbin`;
+    await this.run(
+      `tar -C ${this.folder}/image -c . | ${this.engine} import --change '${path}' - ${IMAGE}`,
+    );
+  }
+
+  #configurePodman(): void {
     const { folder } = this;
     const containers = [
       "[containers]",

@@ -47,6 +47,6 @@ export async function runContainer(
     ([key, value]) => `--label 'grapevine.dev/${key}=${value}'`,
   );
   await host.run(
-    `podman run --detach --name ${name} ${labelled.join(" ")} ${flags} ${host.volumes} ${IMAGE} ${command}`,
+    `${host.engine} run --detach --name ${name} ${labelled.join(" ")} ${flags} ${host.volumes} ${IMAGE} ${command}`,
   );
 }

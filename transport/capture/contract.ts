@@ -38,6 +38,11 @@ export interface ClosedAddress {
   readonly openPorts: readonly number[];
 }
 
+/** A TCP port of the host that leads to a container. */
+export interface PublishedPort extends HostPort {
+  readonly containerPort: number;
+}
+
 export interface NetworkNamespace {
   readonly path: string;
   readonly addresses: readonly string[];

@@ -23,7 +23,13 @@ export interface InspectedContainer {
     readonly Pid: number;
     readonly Health?: { readonly Status?: string } | null;
   };
+  /** "container:ID" for one that has joined the network of another. */
+  readonly HostConfig?: { readonly NetworkMode?: string };
   readonly NetworkSettings?: {
+    /** By "PORT/PROTOCOL" of the container. */
+    readonly Ports?: Readonly<
+      Record<string, readonly { readonly HostIp?: string; readonly HostPort?: string }[] | null>
+    > | null;
     readonly Networks?: Readonly<
       Record<string, { readonly IPAddress?: string; readonly GlobalIPv6Address?: string }>
     > | null;

@@ -5,15 +5,23 @@
 import { closeSync, fstatSync, readFileSync, statSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { readResolvers } from "../dns/resolv-conf.ts";
-import { type Container, type EngineState, HOST_NAMESPACE } from "./contract.ts";
+import {
+  type Container,
+  type EngineState,
+  HOST_NAMESPACE,
+  type PublishedPort,
+} from "./contract.ts";
 import type { EngineClient, InspectedContainer } from "./engine-client.ts";
 import { currentAddresses, openNamespace, unlessGone, within } from "./namespaces.ts";
 import type { Privileged } from "./privileged.ts";
+import { isAddress, isPort } from "./rules.ts";
 
 const LABEL_PREFIX = "grapevine.dev/";
 const RETRY_MS = 500;
 /** An engine may lose events, or be configured to keep none. */
 const RESYNC_MS = 30_000;
+/** A container may join the network of one that has itself joined another's. */
+const JOINS_MAX = 8;
 const IN_HOST_NETWORK =
   "it uses the host's network, where its calls cannot be told from others; give it a network of its own";
 const UNSEEN =
@@ -23,11 +31,14 @@ interface Known {
   readonly container: Container;
   readonly pid: number;
   readonly inode: number | undefined;
+  /** The container whose network it uses: itself, or one that may have no labels. */
+  readonly ownerId: string;
+  readonly published: readonly PublishedPort[];
 }
 
 export interface EngineWatcherOptions {
   readonly client: EngineClient;
-  readonly privileged: Pick<Privileged, "adopt" | "abandon">;
+  readonly privileged: Pick<Privileged, "adopt" | "abandon" | "expose">;
   readonly onState: (state: EngineState) => void;
 }
 
@@ -40,6 +51,7 @@ export class EngineWatcher {
   readonly #changed = new Set<string>();
   #wake = Promise.withResolvers<void>();
   #adopted = 0;
+  #hasListed = false;
   #reported = "";
 
   constructor(options: EngineWatcherOptions) {
@@ -101,7 +113,8 @@ export class EngineWatcher {
     let failure: unknown;
     for (const id of ids) {
       try {
-        if (changed.has(id) || !this.#known.has(id)) this.#known.set(id, await this.#inspect(id));
+        const isChanged = changed.has(id) || changed.has(this.#known.get(id)?.ownerId ?? id);
+        if (isChanged || !this.#known.has(id)) this.#known.set(id, await this.#inspect(id));
       } catch (error) {
         // A container that the engine cannot describe must not keep the others out.
         failure = error;
@@ -123,6 +136,7 @@ export class EngineWatcher {
       ownLabels(await client.imageLabels(Image))
         .filter(([name, value]) => labels[name] === value)
         .map(([name]) => name);
+    const owner = await this.#ownerOf(inspected);
     // The engine's own file, not one that the container could replace with a link.
     const resolvConf = ResolvConfPath && unlessGone(() => readFileSync(ResolvConfPath, "utf8"));
     const descriptor = unlessGone(() => openNamespace(`/proc/${State.Pid}/ns/net`));
@@ -141,7 +155,18 @@ export class EngineWatcher {
       isReady:
         State.Status === "running" && !/^(?:starting|unhealthy)$/.test(State.Health?.Status ?? ""),
     };
-    return { container, pid: State.Pid, inode };
+    return { container, pid: State.Pid, inode, ownerId: owner.Id, published: publishedBy(owner) };
+  }
+
+  async #ownerOf(inspected: InspectedContainer): Promise<InspectedContainer> {
+    let owner = inspected;
+    for (let joins = 0; joins < JOINS_MAX; joins += 1) {
+      const [, id] = /^container:(.+)$/.exec(owner.HostConfig?.NetworkMode ?? "") ?? [];
+      const joined = id === undefined ? undefined : await this.#options.client.inspect(id);
+      if (joined === undefined) break;
+      owner = joined;
+    }
+    return owner;
   }
 
   /** Takes over the descriptor. */
@@ -178,7 +203,17 @@ export class EngineWatcher {
   }
 
   #report(problem: string): void {
-    const containers = [...this.#known.values()].flatMap((known) => known?.container ?? []);
+    const running = [...this.#known.values()].flatMap((known) => known ?? []);
+    // Until the engine has answered, the rules of an earlier agent are the best there is.
+    this.#hasListed ||= problem === "" || running.length > 0;
+    if (this.#hasListed) {
+      this.#options.privileged.expose(
+        running.flatMap(({ container: { namespace: path, addresses }, published }) =>
+          path === undefined ? [] : { path, addresses, published },
+        ),
+      );
+    }
+    const containers = running.map(({ container }) => container);
     const text = JSON.stringify([containers, problem]);
     if (text !== this.#reported) this.#options.onState({ containers, problem });
     this.#reported = text;
@@ -189,6 +224,19 @@ function ownLabels(
   labels: Readonly<Record<string, string>> | null | undefined,
 ): [string, string][] {
   return Object.entries(labels ?? {}).filter(([name]) => name.startsWith(LABEL_PREFIX));
+}
+
+function publishedBy({ NetworkSettings }: InspectedContainer): PublishedPort[] {
+  const tcp = Object.entries(NetworkSettings?.Ports ?? {}).filter(([key]) => key.endsWith("/tcp"));
+  const published = tcp.flatMap(([key, bindings]) =>
+    (bindings ?? []).map(({ HostIp, HostPort }) => ({
+      // Podman leaves the wildcard out.
+      host: HostIp || "0.0.0.0",
+      port: Number(HostPort),
+      containerPort: Number.parseInt(key, 10),
+    })),
+  );
+  return published.filter(({ host, port }) => isAddress(host) && isPort(port));
 }
 
 /** The engine names none for a container that has joined the network of another. */

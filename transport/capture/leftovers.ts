@@ -25,9 +25,14 @@ export function clearLeftovers(folders: readonly string[]): Leftover[] {
       if (isNamespace(path)) paths.set(unlessGone(() => statSync(path).ino) ?? 0, path);
     }
   }
-  return [...paths.values()].flatMap(
+  const found = [...paths.values()].flatMap(
     (path) => unlessGone(() => withinPath(path, () => clearHere(path))) ?? [],
   );
+  // These belong to the rules of the containers.
+  if (!found.some(({ isInUse }) => isInUse)) {
+    for (const name of [TABLES.docker, TABLES.podman]) deleteTable(name);
+  }
+  return found;
 }
 
 function clearHere(path: string): Leftover | undefined {

@@ -3,7 +3,7 @@ import { randomInt } from "node:crypto";
 import { LibraryCrash } from "./foreign-sets.ts";
 import { within } from "./namespaces.ts";
 import { canRun, NftablesSession, runNftables } from "./nftables.ts";
-import { deleteTable } from "./nftables-netlink.ts";
+import { deleteTable, listTables } from "./nftables-netlink.ts";
 import { type Table, tableChanges, wholeTable } from "./rules.ts";
 
 export class LoadedTable {
@@ -32,6 +32,22 @@ export class LoadedTable {
   remove(): boolean {
     this.#loaded = undefined;
     return within(this.#namespace, () => deleteTable(this.#name));
+  }
+
+  /** Whoever has loaded it. */
+  exists(): boolean {
+    return within(this.#namespace, listTables).includes(`inet ${this.#name}`);
+  }
+
+  /** The ports in one of its sets, as the system has it; none if it cannot be read. */
+  readPorts(set: string): number[] {
+    try {
+      const listed = this.#run(`list set inet ${this.#name} ${set}`);
+      const [, elements = ""] = /elements = \{([^}]*)\}/.exec(listed) ?? [];
+      return elements.match(/\d+/g)?.map(Number) ?? [];
+    } catch {
+      return [];
+    }
   }
 
   #replace(commands: string): void {

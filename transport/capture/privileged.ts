@@ -19,6 +19,7 @@ import {
   within,
 } from "./namespaces.ts";
 import { NftablesSession } from "./nftables.ts";
+import { type Exposure, PublishedGuard } from "./published-guard.ts";
 import { captureTable, guardTable, ownedDnsTable, TABLES, targetSets } from "./rules.ts";
 import { bindLoopback, createForwardingSocket, type SocketKind } from "./sockets.ts";
 
@@ -44,16 +45,27 @@ export class Privileged {
   readonly #callerSockets = new CallerSockets();
   #guard: LoadedTable | undefined;
   #hostDns: { readonly session: NftablesSession; readonly text: string } | undefined;
+  readonly #published: PublishedGuard | undefined;
 
-  constructor(scope: Scope) {
+  /** `engine`: whose containers are captured. */
+  constructor(scope: Scope, engine?: "docker" | "podman") {
     this.#scope = scope;
+    this.#published = engine && new PublishedGuard(TABLES[engine]);
   }
 
   /** Lets the agent name this namespace by `path`, until `abandon`. Takes over the descriptor. */
   adopt(path: string, descriptor: number): Entered {
     const entered = { descriptor, table: new LoadedTable(descriptor, TABLES.capture) };
     this.#entered.set(path, entered);
+    // What an earlier agent has guarded stays so until this one has got to it.
+    if (this.#published !== undefined && entered.table.exists())
+      this.#published.note(path, entered.table.readPorts("guarded"));
     return entered;
+  }
+
+  /** For all adopted namespaces. */
+  expose(exposures: readonly Exposure[]): void {
+    this.#published?.expose(exposures);
   }
 
   /** Removes the rules. An open descriptor would keep the namespace of a deleted container alive. */
@@ -61,6 +73,7 @@ export class Privileged {
     const entered = this.#entered.get(path);
     if (entered === undefined) return;
     this.#entered.delete(path);
+    this.#published?.note(path, []);
     try {
       if (entered.table.remove() && this.#scope === "node")
         within(entered.descriptor, forgetConnections);
@@ -104,12 +117,15 @@ export class Privileged {
     this.#permit(!isHost || !isGuarding, "guarding the host's ports");
     this.#enter(path).table.load(captureTable(rules, this.#targets, !isHost), verify);
     if (isHost) this.#redirectHostDns(rules.isCapturing ? rules.resolvers : []);
+    this.#published?.guard(path, rules.guardedPorts, verify);
   }
 
   #unload(path: string): void {
     // The watcher of the engine decides when a container's namespace is given up.
-    if (this.#scope === "containers") this.#entered.get(path)?.table.remove();
-    else if (this.#scope === "host" || this.#entered.has(path) || isNamespace(path)) {
+    if (this.#scope === "containers") {
+      this.#entered.get(path)?.table.remove();
+      this.#published?.guard(path, [], false);
+    } else if (this.#scope === "host" || this.#entered.has(path) || isNamespace(path)) {
       this.#enter(path);
       this.#redirectHostDns([]);
       this.abandon(path);

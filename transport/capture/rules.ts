@@ -18,6 +18,9 @@ export const TABLES = {
   dns: "grapevine_dns",
   guard: "grapevine_guard",
   callers: "grapevine_callers",
+  /** On the host, which may have an agent for each engine. */
+  docker: "grapevine_docker",
+  podman: "grapevine_podman",
 };
 
 /** Elements by the name of their set. */
@@ -42,6 +45,10 @@ const SET_TYPES: Readonly<Record<string, string>> = {
   refused6: "ipv6_addr . inet_service",
   closed4: "ipv4_addr",
   closed6: "ipv6_addr",
+  published4: "ipv4_addr . inet_service",
+  published6: "ipv6_addr . inet_service",
+  wildcard4: "inet_service",
+  wildcard6: "inet_service",
 };
 /** Otherwise, connection tracking may redirect a connection that was open before the rules. */
 const SYN = "tcp flags & (syn | ack) == syn";
@@ -137,6 +144,55 @@ export function guardTable(
     closed6: new Set(hosts.filter((each) => isIPv6(each))),
   };
   return { name: TABLES.guard, chains, sets };
+}
+
+/**
+ * Refuses all but the host itself at `ends`, the guarded ports of its containers, and at the host's addresses at which
+ * these are `published`.
+ */
+export function publishedTable(
+  name: string,
+  ends: readonly HostPort[],
+  published: readonly HostPort[],
+): Table {
+  const refuse = (match: string) => `${match} reject with tcp reset`;
+  const dialled = [
+    { family: "ip", match: "ip daddr . tcp dport @published4" },
+    { family: "ip6", match: "ip6 daddr . tcp dport @published6" },
+    { family: "ip", match: "meta nfproto ipv4 tcp dport @wildcard4" },
+    { family: "ip6", match: "meta nfproto ipv6 tcp dport @wildcard6" },
+  ];
+  const chains = [
+    // The first translation wins. After the engine's, a caller on a bridge would not recognize its reset.
+    chain(
+      "prerouting",
+      "type nat hook prerouting priority -110",
+      dialled.map(
+        ({ family, match }) => `${match} fib daddr type local dnat ${family} to ${family} daddr`,
+      ),
+    ),
+    chain(
+      "input",
+      "type filter hook input priority -10",
+      // A port that is no longer published may be drawn for a connection of the host.
+      dialled.map(({ match }) => refuse(`iif != lo ${match} ct direction original`)),
+    ),
+    chain("forward", "type filter hook forward priority -10", [
+      refuse("ip daddr . tcp dport @ends4"),
+      refuse("ip6 daddr . tcp dport @ends6"),
+    ]),
+  ];
+  const portsAt = (wildcard: string) =>
+    new Set(published.filter(({ host }) => host === wildcard).map(({ port }) => portText(port)));
+  const { ends4: published4, ends6: published6 } = endSets(published);
+  const sets = {
+    ...endSets(ends),
+    published4,
+    published6,
+    wildcard4: portsAt("0.0.0.0"),
+    wildcard6: portsAt("::"),
+  };
+  return { name, chains: chains.join(""), sets };
 }
 
 /** Gives the replies to a caller's address the mark that routes them to the agent's socket. */
