@@ -1,39 +1,48 @@
-/**
- * Notices containers that dial the server of an XBackend by its own name. That name is not captured: it would take all
- * ports of the server into the mesh, where the XBackend has one.
- */
-import { meshHostOf } from "../../core/names.ts";
-import type { ExternalHost } from "../../core/router/external-hosts.ts";
+/** Reports containers that have looked up names before they were captured, and may have kept the real addresses. */
 import { CONCERNS_MAX, type Concern } from "../../observe/report.ts";
+import type { NamespaceState } from "./wanted.ts";
 
 const SHOWN_MS = 15 * 60_000;
 
 export class Bypasses {
-  /** By subject. */
-  readonly #seen = new Map<string, { readonly concern: Concern; readonly untilMs: number }>();
+  readonly #agent: string;
+  /** When each was captured, by the path of its namespace. */
+  readonly #late = new Map<string, number>();
 
-  /** `name`: what the workload has asked a DNS server outside the mesh for. */
-  notice(workload: string, name: string, declared: readonly ExternalHost[], wallMs: number): void {
-    const service = declared.find(({ host }) => host === name)?.service;
-    if (service === undefined) return;
-    const subject = `${workload} calls ${name} past the mesh`;
-    const known = this.#seen.get(subject)?.concern;
-    if (known === undefined && this.current(wallMs).length >= CONCERNS_MAX) return;
-    const concern = known ?? {
-      rule: "platform",
-      subject,
-      title: subject,
-      reason: `It has looked that name up, so the XBackend ${service} and its policies do not apply.`,
-      remedy: `Let it call http://${meshHostOf({ service, instance: undefined })}`,
-      isCritical: false,
-      sinceMs: wallMs,
-    };
-    this.#seen.set(subject, { concern, untilMs: wallMs + SHOWN_MS });
+  constructor(agent: string) {
+    this.#agent = agent;
   }
 
-  current(wallMs: number): Concern[] {
-    for (const [subject, { untilMs }] of this.#seen)
-      if (untilMs <= wallMs) this.#seen.delete(subject);
-    return [...this.#seen.values()].map(({ concern }) => concern);
+  notice(path: string, wallMs: number): void {
+    this.#forgetOld(wallMs);
+    this.#late.set(path, wallMs);
+  }
+
+  /** A container that has ended or restarted has another namespace, or none. */
+  current(namespaces: readonly NamespaceState[], wallMs: number): Concern[] {
+    this.#forgetOld(wallMs);
+    const concerns = namespaces.flatMap(({ path, name }): Concern[] => {
+      const sinceMs = this.#late.get(path);
+      if (sinceMs === undefined) return [];
+      return [
+        {
+          rule: "platform",
+          subject: `${this.#agent} ${name} past the mesh`,
+          title: `${name} may call past the mesh`,
+          reason:
+            "It has sent DNS queries or other UDP before it was captured. No policy applies to its calls to addresses that it got then.",
+          remedy:
+            "Start it again with this before its command: until grep -q grapevine-captured /proc/net/unix; do sleep 0.1; done",
+          isCritical: false,
+          sinceMs,
+        },
+      ];
+    });
+    return concerns.slice(0, CONCERNS_MAX);
+  }
+
+  #forgetOld(wallMs: number): void {
+    for (const [path, sinceMs] of this.#late)
+      if (sinceMs + SHOWN_MS <= wallMs) this.#late.delete(path);
   }
 }

@@ -25,6 +25,8 @@ export interface NamespaceSeams {
     resolvers: readonly string[],
     workload: string | undefined,
   ) => Promise<Closable>;
+  /** The namespace may have looked up names before it was captured. */
+  readonly onLate?: (path: string) => void;
   readonly drainTimeoutMs: number;
 }
 
@@ -187,7 +189,8 @@ export class CapturedNamespace {
     const key = JSON.stringify([rules, targetsVersion]);
     if (key === this.#loaded && !verify) return;
     this.#loaded = "";
-    await this.#seams.parent.ask({ kind: "load", path: this.#path, rules, verify });
+    const isLate = await this.#seams.parent.ask({ kind: "load", path: this.#path, rules, verify });
+    if (isLate) this.#seams.onLate?.(this.#path);
     this.#loaded = key;
   }
 }

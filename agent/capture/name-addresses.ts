@@ -1,9 +1,4 @@
-/**
- * The addresses of names in captured namespaces. They need no listeners of their own. They are stored, because
- * a program that has cached one must not reach another service there after the agent restarts.
- */
-import { readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
+/** The addresses of names in captured namespaces. They need no listeners of their own. */
 import { join } from "node:path";
 import { type AddressBlock, parseAddressBlock } from "../../core/dns/address-block.ts";
 import { VirtualAddresses } from "../../core/dns/virtual-addresses.ts";
@@ -12,9 +7,9 @@ import { type MeshTarget, meshHostOf, parseMeshHost } from "../../core/names.ts"
 import type { MeshView } from "../../core/view.ts";
 import { NAMES_BLOCK } from "../../transport/capture/contract.ts";
 import type { CaptureUpdate } from "../listeners/captured-targets.ts";
+import { AddressFile } from "./address-file.ts";
 
 const FILE = "captured-names.json";
-const FORMAT_VERSION = 1;
 
 export interface NameAddressesOptions {
   readonly dataDir: string;
@@ -26,15 +21,15 @@ export interface NameAddressesOptions {
 export class NameAddresses implements AddressBook {
   readonly block = parseAddressBlock(NAMES_BLOCK) as AddressBlock;
   readonly #options: NameAddressesOptions;
-  readonly #path: string;
+  readonly #file: AddressFile;
   readonly #addresses: VirtualAddresses;
   /** Resolves once all assigned addresses may be used. */
   published: Promise<void>;
 
   constructor(options: NameAddressesOptions) {
     this.#options = options;
-    this.#path = join(options.dataDir, FILE);
-    this.#addresses = new VirtualAddresses(this.block, this.#read());
+    this.#file = new AddressFile(join(options.dataDir, FILE), options.warn);
+    this.#addresses = new VirtualAddresses(this.block, this.#file.read());
     this.published = this.#tell();
   }
 
@@ -54,7 +49,7 @@ export class NameAddresses implements AddressBook {
     };
     if (this.#addresses.assign([meshHostOf(target)], isKept)) {
       this.published = this.published
-        .then(() => Promise.all([this.#tell(), this.#store()]))
+        .then(() => Promise.all([this.#tell(), this.#file.write(this.#addresses.entries())]))
         .then(() => {});
     }
     return this.published;
@@ -66,32 +61,5 @@ export class NameAddresses implements AddressBook {
       return target === undefined ? [] : [[address, target] as const];
     });
     return this.#options.tell({ kind: "captureNames", names });
-  }
-
-  async #store(): Promise<void> {
-    const text = JSON.stringify({ version: FORMAT_VERSION, addresses: this.#addresses.entries() });
-    try {
-      await writeFile(`${this.#path}.new`, text, { mode: 0o600 });
-      await rename(`${this.#path}.new`, this.#path);
-    } catch (error) {
-      this.#warn(error);
-    }
-  }
-
-  #read(): [string, string][] {
-    try {
-      const { version, addresses } = JSON.parse(readFileSync(this.#path, "utf8"));
-      if (version !== FORMAT_VERSION) throw new Error(`${this.#path} has format ${version}`);
-      return (addresses as unknown[][]).map(([name, address]) => [String(name), String(address)]);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT") this.#warn(error);
-      return [];
-    }
-  }
-
-  #warn(error: unknown): void {
-    this.#options.warn(
-      `names may get other addresses after a restart: ${(error as Error).message}`,
-    );
   }
 }

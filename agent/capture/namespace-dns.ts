@@ -1,5 +1,5 @@
 /**
- * Stands in for the DNS servers of a captured namespace. It answers names of the mesh, and sends other queries on
+ * Stands in for the DNS servers of a captured namespace. It answers names of the mesh and of XBackends, and sends other queries on
  * to the server that they were meant for, from inside the namespace: an engine's server tells its clients by address.
  */
 import { isIPv6 } from "node:net";
@@ -8,6 +8,7 @@ import {
   type DnsResponse,
   type DnsTransport,
   type Question,
+  type ResourceRecord,
   readQuery,
   writeResponse,
 } from "../../core/dns/message.ts";
@@ -18,6 +19,8 @@ import type { ParentLink } from "../../transport/capture/parent-link.ts";
 import { DnsServer } from "../../transport/dns/dns-server.ts";
 import { Forwarder, type OpenSocket } from "../../transport/dns/forwarder.ts";
 import { ipv6AddressOfName } from "../listeners/captured-targets.ts";
+import type { CapturedHosts } from "./captured-hosts.ts";
+import { HostRelay } from "./host-relay.ts";
 import type { NameAddresses } from "./name-addresses.ts";
 
 export interface NamespaceDnsOptions {
@@ -27,16 +30,20 @@ export interface NamespaceDnsOptions {
   readonly view: () => MeshView;
   /** With the namespace of its workload. */
   readonly kubernetesNames: KubernetesNames | undefined;
-  /** Receives each name that goes on to the namespace's own server. */
-  readonly onForwarded: (name: string) => void;
+  /** With the namespace of its workload. Undefined on the host, whose queries include those of the agent itself. */
+  readonly declared: { readonly hosts: CapturedHosts; readonly namespace: string } | undefined;
 }
 
 const DNS_PORT = 53;
 const FAILED = { code: "SERVFAIL", answers: [], authorities: [] } as const;
+const HOST_TTL_S = 5;
+/** The last two are SVCB and HTTPS, whose records may carry addresses. */
+const WITH_ADDRESSES = ["A", "AAAA", "ANY", "UNKNOWN_64", "UNKNOWN_65"];
 
 export class NamespaceDns {
   readonly #options: NamespaceDnsOptions;
   readonly #servers: DnsServer[] = [];
+  #relay: HostRelay | undefined;
 
   constructor(options: NamespaceDnsOptions) {
     this.#options = options;
@@ -46,6 +53,7 @@ export class NamespaceDns {
   async open(resolvers: readonly string[]): Promise<this> {
     try {
       for (const [index, resolver] of resolvers.entries()) await this.#standIn(resolver, index);
+      await this.#openRelay(resolvers);
       return this;
     } catch (error) {
       await this.close();
@@ -54,6 +62,7 @@ export class NamespaceDns {
   }
 
   async close(): Promise<void> {
+    this.#relay?.close();
     await Promise.all(this.#servers.splice(0).map((server) => server.close()));
   }
 
@@ -61,25 +70,32 @@ export class NamespaceDns {
     const { parent, path } = this.#options;
     const isSix = isIPv6(resolver);
     const [tcp = -1, udp = -1] = await parent.ask({ kind: "resolver", path, index, isIPv6: isSix });
-    const openSocket: OpenSocket = async (transport) => {
-      const [socket = -1] = await parent.ask({
-        kind: "forwarder",
-        path,
-        isTcp: transport === "tcp",
-        isIPv6: isSix,
-      });
-      return socket;
-    };
-    const forwarder = new Forwarder(
-      () => [{ host: resolver, port: DNS_PORT }],
-      undefined,
-      openSocket,
-    );
+    const forwarder = this.#forwarderTo([resolver]);
     const address = { host: isSix ? "::1" : "127.0.0.1", port: FIRST_DNS_PORT + index };
     // The namespace may go away at any moment, and its client with it.
     const answer = (message: Uint8Array, transport: DnsTransport) =>
       this.#answer(message, transport, forwarder).catch(() => undefined);
     this.#servers.push(DnsServer.inherit(tcp, udp, address, answer));
+  }
+
+  async #openRelay(resolvers: readonly string[]): Promise<void> {
+    const { parent, path, declared } = this.#options;
+    if (declared === undefined) return;
+    const forwarder = this.#forwarderTo(resolvers);
+    const ask = (query: Uint8Array, transport: DnsTransport) => forwarder.ask(query, transport);
+    this.#relay = new HostRelay({ parent, path, hosts: declared.hosts, ask });
+    await this.#relay.open();
+  }
+
+  #forwarderTo(resolvers: readonly string[]): Forwarder {
+    const { parent, path } = this.#options;
+    const openSocket: OpenSocket = async (transport, isSix) => {
+      const kind = { isTcp: transport === "tcp", isIPv6: isSix };
+      const [socket = -1] = await parent.ask({ kind: "forwarder", path, ...kind });
+      return socket;
+    };
+    const servers = resolvers.map((host) => ({ host, port: DNS_PORT }));
+    return new Forwarder(() => servers, undefined, openSocket);
   }
 
   async #answer(
@@ -96,10 +112,9 @@ export class NamespaceDns {
       this.#options.kubernetesNames,
       this.#options.view(),
     );
-    const response = await this.#resolve(question);
+    const response = (await this.#resolve(question)) ?? (await this.#resolveDeclared(question));
     if (response !== undefined)
       return writeResponse(query, asAsked(response, query.question, question), transport);
-    this.#options.onForwarded(question.name);
     return (await forwarder.ask(message, transport)) ?? writeResponse(query, FAILED, transport);
   }
 
@@ -120,6 +135,20 @@ export class NamespaceDns {
         : each,
     );
     return { ...response, answers };
+  }
+
+  /** Undefined unless it asks where the host of an XBackend is. No answer reveals the real address. */
+  async #resolveDeclared({ name, type }: Question): Promise<DnsResponse | undefined> {
+    const { declared } = this.#options;
+    if (declared === undefined || !WITH_ADDRESSES.includes(type)) return undefined;
+    const address = await declared.hosts.addressOf(declared.namespace, name);
+    if (address === undefined) return undefined;
+    const record = { name, ttl: HOST_TTL_S };
+    const answers: ResourceRecord[] = [];
+    if (type === "A" || type === "ANY") answers.push({ ...record, type: "A", data: address });
+    else if (type === "AAAA" && (await this.#hasOnlyIPv6()))
+      answers.push({ ...record, type: "AAAA", data: ipv6AddressOfName(address) });
+    return { code: "NOERROR", answers, authorities: [] };
   }
 
   /** Programs there may ask for IPv6 addresses only. */

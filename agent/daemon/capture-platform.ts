@@ -5,6 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { HOST_NAMESPACE } from "../../transport/capture/contract.ts";
 import { RESOLV_CONF, readResolvers, SystemServers } from "../../transport/dns/resolv-conf.ts";
 import type { Capture } from "../capture/capture.ts";
+import { CapturedHosts } from "../capture/captured-hosts.ts";
 import {
   containerStates,
   type PlannedContainer,
@@ -32,8 +33,15 @@ export function openCapturePlatform(config: AgentConfig): Platform<Agent> {
   let isStarted = false;
   return {
     start: async ({ parts }) => {
-      capture = openCapture({ parts });
-      await (socket === undefined ? followHost(capture) : followEngine(capture, parts, socket));
+      if (socket === undefined) {
+        capture = openCapture({ parts });
+        await followHost(capture);
+      } else {
+        const log = parts.log.component("capture");
+        const hosts = new CapturedHosts(config.dataDir, (text) => log.warn(text));
+        capture = openCapture({ parts, hosts });
+        await followEngine(capture, hosts, parts, socket);
+      }
       isStarted = true;
     },
     notReady: () => (isStarted ? [] : ["calls are not captured yet"]),
@@ -63,7 +71,12 @@ function followHost(capture: Capture): Promise<void> {
   return update();
 }
 
-async function followEngine(capture: Capture, parts: AgentParts, socket: string): Promise<void> {
+async function followEngine(
+  capture: Capture,
+  hosts: CapturedHosts,
+  parts: AgentParts,
+  socket: string,
+): Promise<void> {
   const { config, node } = parts;
   const parent = requireParent();
   const log = parts.log.component("capture");
@@ -81,7 +94,10 @@ async function followEngine(capture: Capture, parts: AgentParts, socket: string)
       (service) => isGuarded(policies, service),
       (namespace, service) => plaintextPortsOf(policies, namespace, [service]),
     );
-    await capture.set({ namespaces, targets: [] });
+    const calling = planned.flatMap(({ workload }) => workload?.split("/", 1) ?? []);
+    await hosts.update(calling, node.routing.externalHosts, (targets) =>
+      capture.set({ namespaces, targets }),
+    );
   };
   const onEngine = async () => {
     const { containers = [], problem: why = "" } = parent.engine ?? {};

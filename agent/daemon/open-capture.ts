@@ -3,11 +3,18 @@ import { GrapevineError } from "../../core/errors.ts";
 import { type ParentLink, parentLink } from "../../transport/capture/parent-link.ts";
 import { Bypasses } from "../capture/bypasses.ts";
 import { Capture } from "../capture/capture.ts";
+import type { CapturedHosts } from "../capture/captured-hosts.ts";
 import { NameAddresses } from "../capture/name-addresses.ts";
 import { NamespaceDns } from "../capture/namespace-dns.ts";
 import type { CaptureUpdate } from "../listeners/captured-targets.ts";
 import { CaptureConcerns } from "./capture-concerns.ts";
 import type { AgentParts } from "./parts.ts";
+
+interface OpenCaptureOptions {
+  readonly parts: AgentParts;
+  /** For containers. */
+  readonly hosts?: CapturedHosts | undefined;
+}
 
 const CONCERNS_MS = 1_000;
 
@@ -21,7 +28,7 @@ export function requireParent(): ParentLink {
 }
 
 /** `captureReport` of the parts lists its namespaces from then on; a platform may replace that with more. */
-export function openCapture({ parts }: { readonly parts: AgentParts }): Capture {
+export function openCapture({ parts, hosts }: OpenCaptureOptions): Capture {
   const { config, dataPlane, node } = parts;
   const parent = requireParent();
   const log = parts.log.component("capture");
@@ -35,8 +42,12 @@ export function openCapture({ parts }: { readonly parts: AgentParts }): Capture 
     tell,
     warn: (text) => log.warn(text),
   });
-  const bypasses = new Bypasses();
-  parts.observation.concerns.add(() => bypasses.current(Date.now()));
+  const bypasses = new Bypasses(parts.trust.identity.name);
+  parts.observation.concerns.add(() => {
+    // Names under .mesh have no other answer: their lookups have failed, and the program knows.
+    const hasRivals = node.routing.externalHosts.all.length > 0 || Boolean(config.kubernetesNames);
+    return hasRivals ? bypasses.current(capture.states(), Date.now()) : [];
+  });
   if (config.egress === "deny") {
     log.warn("--egress deny binds only the proxy; captured programs can still dial any server");
   }
@@ -55,13 +66,10 @@ export function openCapture({ parts }: { readonly parts: AgentParts }): Capture 
         addresses,
         view: () => node.view(),
         kubernetesNames,
-        onForwarded: (name) => {
-          // The host's queries include those of the agent itself.
-          if (workload === undefined) return;
-          bypasses.notice(workload, name, node.routing.externalHosts.all, Date.now());
-        },
+        declared: hosts && { hosts, namespace },
       }).open(resolvers);
     },
+    onLate: (path) => bypasses.notice(path, Date.now()),
     onState: ({ name, workload, state, problem }) => {
       if (state === "captured") log.info({ name, workload }, `capturing the calls of ${name}`);
       else if (state === "excluded") log.info({ name }, `guarding the ports of ${name}`);

@@ -195,3 +195,23 @@ const EDNS: dnsPacket.OptAnswer = {
   flag_do: false,
   options: [],
 };
+
+export type AddressType = "A" | "AAAA";
+
+/** For another server. Its id is 0; the sender chooses one. */
+export function writeAddressQuery(name: string, type: AddressType): Uint8Array {
+  const questions = [{ name, type }];
+  return dnsPacket.encode({ type: "query", flags: dnsPacket.RECURSION_DESIRED, questions });
+}
+
+/** None if the response is invalid. */
+export function readAddresses(response: Uint8Array, type: AddressType): string[] | "truncated" {
+  try {
+    const bytes = Buffer.from(response.buffer, response.byteOffset, response.length);
+    const { flag_tc: isTruncated, answers = [] } = dnsPacket.decode(bytes);
+    if (isTruncated) return "truncated";
+    return answers.flatMap((answer) => (answer.type === type ? (answer.data as string) : []));
+  } catch {
+    return [];
+  }
+}

@@ -12,12 +12,13 @@ require("node:net").createServer((socket) => {
 }).listen(7000, "::");
 `;
 
-/** The host's DNS server: it knows outside.example, over UDP and TCP. */
+/** The host's DNS server: it knows outside.example and six.example, over UDP and TCP. */
 const DNS = `const packet = require("${ROOT}/node_modules/dns-packet");
 const answer = ({ id, questions }) => {
   const [{ name, type }] = questions;
-  const isKnown = name === "outside.example";
-  const answers = isKnown && type === "A" ? [{ name, type, data: "10.200.0.9" }] : [];
+  const records = { "outside.example": { A: "10.200.0.9" }, "six.example": { AAAA: "fd00:200::9" } }[name];
+  const isKnown = records !== undefined;
+  const answers = records?.[type] ? [{ name, type, data: records[type] }] : [];
   return { id, type: "response", flags: packet.RECURSION_AVAILABLE | (isKnown ? 0 : 3), questions, answers };
 };
 const udp = require("node:dgram").createSocket("udp4");

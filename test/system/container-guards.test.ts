@@ -58,7 +58,7 @@ describe.each(IS_LONG ? SETUPS : SETUPS.slice(0, 1))("$name", ({ engine, flags }
       plain = await openRoutes(host, PORTS);
       await guard();
     }, 120_000);
-    afterAll(() => host?.[Symbol.asyncDispose]());
+    afterAll(() => host?.[Symbol.asyncDispose](), 120_000);
 
     it("leaves it open to its host and to itself, and to nobody else", async () => {
       const usual = ["host 127.0.0.1:8003", "near 10.202.0.1:8002", "other 10.201.0.1:8005"];

@@ -144,7 +144,7 @@ spec:
     await host.run("podman rm -f plain asker");
   });
 
-  once("reaches an XBackend by its name in the mesh, and reports calls past it", async () => {
+  once("reaches an XBackend by its name in the mesh, and by its own", async () => {
     await host.run("ip address add 10.200.0.9/32 dev lo");
     await host.start(echoCommand(host, "outside"), /^\d+\n/);
     await apply(
@@ -156,9 +156,9 @@ spec: { type: ExternalHostname, externalHostname: { hostname: outside.example },
 `,
     );
     await calls("cart", "payments.shop.mesh", /^outside to /);
-    expect((await host.attempt("grapevine status")).text).not.toContain("past the mesh");
-    expect(await inside("cart", `${CURL} outside.example:8080`)).toBe("outside to nobody");
-    await host.until("grapevine status", /shop\/cart calls outside.example past the mesh/);
+    expect(await inside("cart", "getent hosts outside.example")).toMatch(/^127\.79\./);
+    expect(await inside("cart", `${CURL} outside.example:8080`)).toMatch(/^outside to /);
+    await host.run("grapevine policy delete XBackend/payments --namespace shop");
   });
 
   once("captures the very first lookup of a container that joins a captured network", async () => {

@@ -9,6 +9,8 @@ export const CAPTURE_PORT = 15_006;
 /** Queries for the namespace's first DNS server arrive here, those for the second at the next port. */
 export const FIRST_DNS_PORT = 15_054;
 export const RESOLVERS_MAX = 4;
+/** Takes the connections to an XBackend's host name at ports that it does not declare. */
+export const RELAY_PORT = 15_058;
 /** Marks the queries that the agent forwards, which must not return to it. */
 export const FORWARDING_MARK = 0x3a9;
 /** Marks the connections that the agent makes from a caller's address, and numbers their routing table. */
@@ -17,6 +19,9 @@ export const CALLER_MARK = 0x3aa;
 export const NAMES_BLOCK = "127.78.0.0/16";
 /** The same for namespaces that have only IPv6: the last 32 bits are the IPv4 address. */
 export const NAMES_PREFIX_IPV6 = "fd67:7261:7065::";
+/** The host names of XBackends resolve to these, in containers. */
+export const HOSTS_BLOCK = "127.79.0.0/16";
+export const HOSTS_BLOCK_IPV6 = `${NAMES_PREFIX_IPV6}7f4f:0/112`;
 export const HOST_NAMESPACE = "/proc/self/ns/net";
 /** Gives the agent the number of the descriptor at which it receives others. */
 export const CHANNEL_VARIABLE = "_GRAPEVINE_DESCRIPTOR_CHANNEL";
@@ -82,7 +87,10 @@ export type ParentRequest =
       readonly targets: readonly HostPort[];
       readonly refused?: readonly HostPort[];
     }
-  /** `verify`: looks whether another program has removed or replaced the rules. */
+  /**
+   * `verify`: looks whether another program has removed or replaced the rules. Yields true, once, for a container that
+   * may have looked up names before it had any rules.
+   */
   | {
       readonly kind: "load";
       readonly path: string;
@@ -97,6 +105,8 @@ export type ParentRequest =
     }
   /** Yields a listening socket for IPv4, and one for IPv6 if the system has it. */
   | { readonly kind: "listen"; readonly path: string }
+  /** The same at RELAY_PORT. */
+  | { readonly kind: "relay"; readonly path: string }
   /** Yields a TCP and a UDP socket that stand in for the resolver at this index. */
   | {
       readonly kind: "resolver";

@@ -10,7 +10,9 @@ import {
 import { receiveDescriptors } from "./descriptor-channel.ts";
 
 interface Yields {
+  load: boolean;
   listen: number[];
+  relay: number[];
   resolver: number[];
   forwarder: number[];
   caller: number[];

@@ -1,6 +1,7 @@
 /** Everything that capture needs privileges for: entering namespaces, their sockets and their rules. */
 import { closeSync } from "node:fs";
 import { CallerSockets } from "./caller-sockets.ts";
+import { CaptureStart } from "./capture-start.ts";
 import { forgetConnections } from "./conntrack.ts";
 import {
   CAPTURE_PORT,
@@ -8,6 +9,7 @@ import {
   HOST_NAMESPACE,
   type NamespaceRules,
   type ParentRequest,
+  RELAY_PORT,
   RESOLVERS_MAX,
 } from "./contract.ts";
 import { LoadedTable } from "./loaded-table.ts";
@@ -35,6 +37,8 @@ export interface Outcome {
 interface Entered {
   readonly descriptor: number;
   readonly table: LoadedTable;
+  /** Only containers have it. */
+  readonly start: CaptureStart | undefined;
 }
 
 export class Privileged {
@@ -55,11 +59,14 @@ export class Privileged {
 
   /** Lets the agent name this namespace by `path`, until `abandon`. Takes over the descriptor. */
   adopt(path: string, descriptor: number): Entered {
-    const entered = { descriptor, table: new LoadedTable(descriptor, TABLES.capture) };
+    const table = new LoadedTable(descriptor, TABLES.capture);
+    const isContainer = this.#scope === "containers";
+    const hasRules = isContainer && table.exists();
+    const start = isContainer ? new CaptureStart(descriptor, hasRules) : undefined;
+    const entered = { descriptor, table, start };
     this.#entered.set(path, entered);
     // What an earlier agent has guarded stays so until this one has got to it.
-    if (this.#published !== undefined && entered.table.exists())
-      this.#published.note(path, entered.table.readPorts("guarded"));
+    if (hasRules) this.#published?.note(path, table.readPorts("guarded"));
     return entered;
   }
 
@@ -74,6 +81,7 @@ export class Privileged {
     if (entered === undefined) return;
     this.#entered.delete(path);
     this.#published?.note(path, []);
+    entered.start?.withdraw();
     try {
       if (entered.table.remove() && this.#scope === "node")
         within(entered.descriptor, forgetConnections);
@@ -89,8 +97,7 @@ export class Privileged {
         this.#targets = targetSets(request.targets, request.refused);
         return {};
       case "load":
-        this.#load(request.path, request.rules, request.verify);
-        return {};
+        return { value: this.#load(request.path, request.rules, request.verify) };
       case "unload":
         this.#unload(request.path);
         return {};
@@ -111,18 +118,23 @@ export class Privileged {
     }
   }
 
-  #load(path: string, rules: NamespaceRules, verify: boolean): void {
+  #load(path: string, rules: NamespaceRules, verify: boolean): boolean {
     const isHost = this.#scope === "host";
     const isGuarding = rules.guardedPorts.length > 0 || rules.openPorts !== undefined;
     this.#permit(!isHost || !isGuarding, "guarding the host's ports");
-    this.#enter(path).table.load(captureTable(rules, this.#targets, !isHost), verify);
+    const { table, start } = this.#enter(path);
+    table.load(captureTable(rules, this.#targets, !isHost), verify);
     if (isHost) this.#redirectHostDns(rules.isCapturing ? rules.resolvers : []);
     this.#published?.guard(path, rules.guardedPorts, verify);
+    if (rules.isCapturing) return start?.announce() ?? false;
+    start?.withdraw();
+    return false;
   }
 
   #unload(path: string): void {
     // The watcher of the engine decides when a container's namespace is given up.
     if (this.#scope === "containers") {
+      this.#entered.get(path)?.start?.withdraw();
       this.#entered.get(path)?.table.remove();
       this.#published?.guard(path, [], false);
     } else if (this.#scope === "host" || this.#entered.has(path) || isNamespace(path)) {
@@ -169,7 +181,8 @@ function handleWithin(request: ParentRequest): Outcome {
     case "forwarder":
       return { descriptors: [createForwardingSocket(request)] };
     case "listen":
-      return bindAll(CAPTURE_PORT, [
+    case "relay":
+      return bindAll(request.kind === "relay" ? RELAY_PORT : CAPTURE_PORT, [
         { isTcp: true, isIPv6: false },
         { isTcp: true, isIPv6: true, isOptional: true },
       ]);

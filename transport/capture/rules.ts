@@ -7,9 +7,12 @@ import {
   type ClosedAddress,
   FIRST_DNS_PORT,
   FORWARDING_MARK,
+  HOSTS_BLOCK,
+  HOSTS_BLOCK_IPV6,
   NAMES_BLOCK,
   NAMES_PREFIX_IPV6,
   type NamespaceRules,
+  RELAY_PORT,
   RESOLVERS_MAX,
 } from "./contract.ts";
 
@@ -79,7 +82,12 @@ export function targetSets(targets: readonly HostPort[], refused: readonly HostP
 export function captureTable(rules: NamespaceRules, targets: Sets, holdsQueries: boolean): Table {
   const { isCapturing, guardedPorts, openPorts, hostAddresses, resolvers } = rules;
   const hasNames = isCapturing && resolvers.length > 0;
-  const redirect = (match: string) => `${SYN} ${match} redirect to :${CAPTURE_PORT}`;
+  const redirect = (match: string, port = CAPTURE_PORT) => `${SYN} ${match} redirect to :${port}`;
+  const declaredHosts = [
+    redirect(`ip daddr ${HOSTS_BLOCK} ip daddr . tcp dport @ends4`),
+    redirect(`ip daddr ${HOSTS_BLOCK}`, RELAY_PORT),
+    redirect(`ip6 daddr ${HOSTS_BLOCK_IPV6}`, RELAY_PORT),
+  ];
   const chains = [
     chain("refusing", "type filter hook output priority -120", [
       `${SYN} ip daddr . tcp dport @refused4 reject with tcp reset`,
@@ -89,6 +97,7 @@ export function captureTable(rules: NamespaceRules, targets: Sets, holdsQueries:
       // A pod that dials its own address has never left itself.
       redirect("oif != lo ip daddr . tcp dport @ends4"),
       redirect("oif != lo ip6 daddr . tcp dport @ends6"),
+      ...(hasNames && holdsQueries ? declaredHosts : []),
       hasNames ? redirect(`ip daddr ${NAMES_BLOCK}`) : "",
       hasNames ? redirect(`ip6 daddr ${NAMES_PREFIX_IPV6}/96`) : "",
     ]),
@@ -96,6 +105,7 @@ export function captureTable(rules: NamespaceRules, targets: Sets, holdsQueries:
       ...waitForSocket(`tcp dport ${CAPTURE_PORT} ${SYN}`),
       ...(hasNames && holdsQueries ? waitForSocket(`tcp dport ${DNS_PORTS} ${SYN}`) : []),
       ...(hasNames && holdsQueries ? waitForSocket(`udp dport ${DNS_PORTS}`) : []),
+      ...(hasNames && holdsQueries ? waitForSocket(`tcp dport ${RELAY_PORT} ${SYN}`) : []),
       ...refuseOthers("tcp dport @guarded"),
       ...(openPorts
         ? INCOMING.flatMap((match) => refuseOthers(`${match} tcp dport != @open`))

@@ -6,7 +6,7 @@ import { closeSync } from "node:fs";
 import { FORWARDING_MARK } from "./contract.ts";
 import { addressOf, fixedBytes, systemCall } from "./libc.ts";
 
-const [AF_INET, AF_INET6] = [2, 10];
+const [AF_UNIX, AF_INET, AF_INET6] = [1, 2, 10];
 const [SOCK_STREAM, SOCK_DGRAM, SOCK_NONBLOCK, SOCK_CLOEXEC] = [1, 2, 0x800, 0x8_0000];
 const [SOL_IP, IP_FREEBIND, IP_TRANSPARENT, IP_BIND_ADDRESS_NO_PORT] = [0, 15, 19, 24];
 const [SOL_SOCKET, SO_REUSEADDR, SO_REUSEPORT, SO_MARK, SO_ATTACH_REUSEPORT_CBPF] = [
@@ -62,6 +62,15 @@ export function bindForeign(host: string, mark: number): number {
   });
 }
 
+/** A Unix socket that has a name in the namespace, but no file. It accepts no connections. */
+export function bindAbstract(name: string): number {
+  const address = fixedBytes(3 + name.length);
+  address.writeUInt16LE(AF_UNIX, 0);
+  address.write(name, 3);
+  const descriptor = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  return prepared(descriptor, () => bind(descriptor, address, address.length));
+}
+
 export function createForwardingSocket(kind: SocketKind): number {
   return create(kind, (descriptor) => setNumber(descriptor, SOL_SOCKET, SO_MARK, FORWARDING_MARK));
 }
@@ -81,7 +90,11 @@ function preferSecond(descriptor: number): void {
 
 function create({ isTcp, isIPv6 }: SocketKind, prepare: (descriptor: number) => void): number {
   const type = (isTcp ? SOCK_STREAM : SOCK_DGRAM) | SOCK_NONBLOCK | SOCK_CLOEXEC;
-  const descriptor = socket(isIPv6 ? AF_INET6 : AF_INET, type, 0);
+  return prepared(socket(isIPv6 ? AF_INET6 : AF_INET, type, 0), prepare);
+}
+
+/** Closes the socket if `prepare` throws. */
+function prepared(descriptor: number, prepare: (descriptor: number) => void): number {
   try {
     prepare(descriptor);
     return descriptor;

@@ -5,7 +5,9 @@ import {
   type DnsResponse,
   type Query,
   type ResourceRecord,
+  readAddresses,
   readQuery,
+  writeAddressQuery,
   writeErrorResponse,
   writeResponse,
 } from "../../../core/dns/message.ts";
@@ -146,5 +148,27 @@ describe("the size of a DNS response", () => {
     const few = writeResponse(query, response(addresses(1_000)), "tcp");
     expect(dnsPacket.decode(Buffer.from(few)).answers).toHaveLength(1_000);
     expect(writeResponse(query, response(addresses(5_000)), "tcp").length).toBeLessThan(65_536);
+  });
+});
+
+describe("asking another server for addresses", () => {
+  const name = "api.example";
+
+  it("writes a recursive query", () => {
+    const query = dnsPacket.decode(Buffer.from(writeAddressQuery(name, "AAAA")));
+    expect(query).toMatchObject({ flag_rd: true, questions: [{ name, type: "AAAA" }] });
+  });
+
+  it("reads the addresses behind an alias, and none from a truncated or broken response", () => {
+    const answers: dnsPacket.Answer[] = [
+      { name, type: "CNAME", data: "edge.example" },
+      { name: "edge.example", type: "A", data: "192.0.2.1" },
+      { name: "edge.example", type: "A", data: "192.0.2.2" },
+    ];
+    const response = dnsPacket.encode({ type: "response", answers });
+    expect(readAddresses(response, "A")).toEqual(["192.0.2.1", "192.0.2.2"]);
+    expect(readAddresses(response.subarray(0, 20), "A")).toEqual([]);
+    const flags = dnsPacket.TRUNCATED_RESPONSE;
+    expect(readAddresses(dnsPacket.encode({ type: "response", flags }), "A")).toBe("truncated");
   });
 });
