@@ -2,9 +2,8 @@
 import type { PolicyDocument, PolicyObject } from "../../core/policy.ts";
 import type { WallMillis } from "../../core/types.ts";
 import { keyOfObject } from "../../policies/documents/kinds.ts";
-import { isPort } from "../../transport/capture/rules.ts";
-import { distinct, guardOf, protectionOf } from "./node/guards.ts";
-import { declaredPortsOf, portsOf, ServiceIndex } from "./node/instances.ts";
+import { distinct, guardOf, ownPortsOf, podServiceOf, protectionOf } from "./node/guards.ts";
+import { portsOf, ServiceIndex } from "./node/instances.ts";
 import {
   hasNetwork,
   inNamespaces,
@@ -14,9 +13,6 @@ import {
   type Pod,
   type Service,
 } from "./objects.ts";
-
-/** Prometheus dials this port, whether or not a container declares it. */
-const SCRAPED_PORT = "prometheus.io/port";
 
 export interface PortRow {
   /** "NAMESPACE/NAME". */
@@ -41,14 +37,16 @@ export function surveyPorts(objects: readonly (KubernetesObject & { kind?: strin
   return pods.flatMap((pod) => {
     const services = index.of(pod);
     const namespace = byName.get(pod.metadata.namespace ?? "");
-    const { guardedPorts, openPorts } = guardOf(pod, services, namespace, protection);
+    const guard = guardOf(pod, services, namespace, protection);
+    const { guardedPorts, openPorts } = guard;
+    const offered = podServiceOf(pod, services, guard)?.spec.ports ?? [];
     const listed = services.flatMap((service) =>
       portsOf(pod, service).map(({ port }) => ({ port, name: service.metadata.name })),
     );
     const known = distinct([
       ...listed.map(({ port }) => port),
-      ...declaredPortsOf(pod).map(({ containerPort }) => containerPort),
-      ...[Number(pod.metadata.annotations?.[SCRAPED_PORT])].filter(isPort),
+      ...ownPortsOf(pod),
+      ...guardedPorts,
       ...(openPorts ?? []),
     ]);
     return [...known, null].map((port): PortRow => {
@@ -59,7 +57,7 @@ export function surveyPorts(objects: readonly (KubernetesObject & { kind?: strin
         port,
         plaintext: isRefused ? "refused" : "open",
         services: listed.filter((each) => each.port === port).map(({ name }) => name),
-        isReachable: isListed || !isRefused,
+        isReachable: !isRefused || [...listed, ...offered].some((each) => each.port === port),
       };
     });
   });

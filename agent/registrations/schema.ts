@@ -15,7 +15,7 @@ import type { RegisteredPort, Registration } from "./registration.ts";
 import { describeTarget } from "./registration.ts";
 
 /** Ports per instance. */
-const PORTS_PER_INSTANCE_MAX = 16;
+export const PORTS_PER_INSTANCE_MAX = 16;
 /** Tags per instance; they are sent to every agent. */
 const TAGS_MAX = 32;
 const TAG_KEY = /^[A-Za-z][A-Za-z0-9_./-]{0,62}$/;

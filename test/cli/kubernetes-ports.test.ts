@@ -1,5 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { expect, it } from "vitest";
+import type { PortRow } from "../../agent/kubernetes/port-survey.ts";
 import { labelled, podOf, serviceOf } from "../agent/kubernetes/sample-objects.ts";
 import { accessPolicy } from "../policies/access/fixture.ts";
 
@@ -27,9 +28,22 @@ it("lists the ports that a closed namespace refuses although no Service lists th
       .map((line) => line.split(/ +/).join(" ")),
   ).toEqual([
     "shop/web-1 9090 refused reachable -",
-    "shop/web-1 9100 refused closed -",
+    "shop/web-1 9100 refused reachable -",
     "shop/web-1 others refused closed -",
   ]);
+});
+
+it("says which ports are more than the mesh offers of one pod", () => {
+  const ports = Array.from({ length: 66 }, (_, at) => ({ containerPort: 9000 + at }));
+  const items = [
+    { kind: "Namespace", ...labelled("shop") },
+    { kind: "Pod", ...podOf("web-1", "web", { app: "web" }), spec: { containers: [{ ports }] } },
+    { kind: "Service", ...serviceOf("other", { app: "other" }) },
+    accessPolicy({}).object,
+  ];
+  const rows: PortRow[] = JSON.parse(run(JSON.stringify({ items }), "--json").stdout);
+  const closed = rows.filter(({ isReachable }) => !isReachable);
+  expect(closed.map(({ port }) => port)).toEqual([9064, 9065, null]);
 });
 
 it("says what to pipe in", () => {

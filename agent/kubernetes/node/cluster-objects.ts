@@ -12,7 +12,7 @@ import {
   type Service,
   servingContainersOf,
 } from "../objects.ts";
-import { PLAINTEXT_ANNOTATION } from "./guards.ts";
+import { PLAINTEXT_ANNOTATION, SCRAPED_ANNOTATION } from "./guards.ts";
 import type { NodeFiles } from "./node-files.ts";
 import { EXPECTED_ANNOTATION } from "./troubles.ts";
 
@@ -134,7 +134,7 @@ function trimNamespace(namespace: Namespace): Namespace {
 /** Variables and arguments may hold secrets, and must not reach the disk. */
 function trimPod(pod: Pod): Pod {
   const { metadata, spec, status = {} } = pod;
-  const annotations = pick(metadata.annotations ?? {}, EXPECTED_ANNOTATION);
+  const annotations = pick(metadata.annotations ?? {}, EXPECTED_ANNOTATION, SCRAPED_ANNOTATION);
   const containers = servingContainersOf(pod);
   return {
     metadata: { ...trimmed(pod), annotations },

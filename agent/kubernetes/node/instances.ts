@@ -3,6 +3,7 @@ import type { ServiceProtocol } from "../../../core/types.ts";
 import { LAST_RESORT_TAG } from "../../../core/view.ts";
 import { ADDRESSES_TAG, CLUSTER_TAG, type LocalPod } from "../../../policies/network/contract.ts";
 import type { Registration } from "../../registrations/registration.ts";
+import { PORTS_PER_INSTANCE_MAX } from "../../registrations/schema.ts";
 import {
   type ContainerPort,
   type Pod,
@@ -114,7 +115,19 @@ export function isServing({ metadata, spec, status }: Pod, service: Service): bo
   return !isOver && ["ContainersReady", ...gates].every(holds);
 }
 
-/** One for each protocol of the Service, whether or not the pod is ready. */
+/** The ports of each instance: they have one protocol, and are no more than an instance may have. */
+function groupsOf(all: readonly PodPort[]) {
+  return [...Map.groupBy(all, ({ protocol }) => protocol)].flatMap(([protocol, own]) => {
+    const length = Math.ceil(own.length / PORTS_PER_INSTANCE_MAX);
+    return Array.from({ length }, (_, at) => {
+      const ports = own.slice(at * PORTS_PER_INSTANCE_MAX, (at + 1) * PORTS_PER_INSTANCE_MAX);
+      const usual = protocol === "http" ? "" : `-${protocol}`;
+      return { protocol, ports, suffix: at === 0 ? usual : `-${ports[0]?.servicePort}` };
+    });
+  });
+}
+
+/** At least one for each protocol of the Service, whether or not the pod is ready. */
 export function instancesOf(pod: Pod, service: Service, place: Place): Registration[] {
   const addresses = addressesOf(pod);
   // The pod is sure to listen only in the Service's first family.
@@ -123,12 +136,11 @@ export function instancesOf(pod: Pod, service: Service, place: Place): Registrat
   if (host === undefined) return [];
   const { name, labels = {} } = pod.metadata;
   const version = labels["app.kubernetes.io/version"] ?? labels["version"] ?? "";
-  const byProtocol = Map.groupBy(portsOf(pod, service), ({ protocol }) => protocol);
   const isLastResort =
     pod.metadata.deletionTimestamp !== undefined &&
     service.spec.publishNotReadyAddresses !== true &&
     !isHeadless(service);
-  return [...byProtocol].map(([protocol, ports]) => {
+  return groupsOf(portsOf(pod, service)).map(({ protocol, ports, suffix }) => {
     const tags: Record<string, string> = {
       [CLUSTER_TAG]: place.cluster,
       pod: name,
@@ -142,7 +154,7 @@ export function instancesOf(pod: Pod, service: Service, place: Place): Registrat
     return {
       namespace: service.metadata.namespace ?? "",
       name: service.metadata.name,
-      id: `${idOf(pod, place.slot)}${protocol === "http" ? "" : `-${protocol}`}`,
+      id: idOf(pod, place.slot) + suffix,
       protocol,
       ports: ports.map(({ servicePort, port }) => ({ servicePort, target: { host, port } })),
       version: version.slice(0, VERSION_CHARS_MAX),

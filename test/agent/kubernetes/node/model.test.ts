@@ -328,6 +328,33 @@ describe("a closed namespace", () => {
     ]);
   });
 
+  const reachable = (objects: Partial<Objects>, protection: Partial<Inputs>) => {
+    const view = viewOf({ a: plan(objects, protection).instances });
+    return plan(objects, { view }).capture.targets.map(({ port }) => port);
+  };
+
+  it("offers the undeclared ports that its policies allow, or that Prometheus is told to scrape", () => {
+    const metadata = { name: "a", annotations: { "prometheus.io/port": "9100" } };
+    const protection = closed(
+      { allow: [{ ports: [16_379] }], deny: [{ ports: [22] }] },
+      { dryRun: true, allow: [{ ports: [23] }] },
+      { targetRefs: [{ name: "web" }], allow: [{ ports: [24] }] },
+    );
+    const pods = [pod(1, "loner", { metadata })];
+    expect(reachable({ pods }, protection)).toEqual([8080, 9100, 16_379]);
+  });
+
+  it("offers more ports than one instance can have, and prefers the pod's own", () => {
+    const range = (length: number, first: number) => Array.from({ length }, (_, at) => first + at);
+    const containers = [{ ports: range(40, 9000).map((containerPort) => ({ containerPort })) }];
+    const objects = { pods: [pod(1, "loner", { spec: { containers } })] };
+    const protection = closed({ allow: [{ ports: range(64, 1) }] });
+    const { instances } = plan(objects, protection);
+    expect(instances.map(({ ports }) => ports.length)).toEqual([16, 16, 16, 16]);
+    expect(new Set(instances.map(({ id }) => id)).size).toBe(4);
+    expect(reachable(objects, protection)).toEqual([...range(40, 9000), ...range(24, 1)]);
+  });
+
   it("is not closed by a dry run, nor opened by one", () => {
     expect(plan(LONER, closed({ dryRun: true })).capture.closedAddresses).toEqual([]);
     const { capture } = plan(LONER, closed({}, { dryRun: true, plaintextPorts: [8080] }));
