@@ -39,7 +39,7 @@ if (packages.length > 0) {
 }
 const fromConda = Object.keys(CONDA_PACKAGES) as CondaProgram[];
 if (process.platform === "linux" && fromConda.some((each) => findProgram(each) === undefined)) {
-  const specs = Object.values(CONDA_PACKAGES);
+  const specs = [...Object.values(CONDA_PACKAGES), "prometheus"]; // Debian's discovers no pods.
   process.stdout.write(`Installing what the tests need, with micromamba: ${specs.join(" ")}\n`);
   const create = ["create", "-qy", "-p", CONDA_PREFIX, "--override-channels", "-c", "conda-forge"];
   spawnSync("micromamba", [...create, ...specs], { stdio: ["ignore", "ignore", "inherit"] });
