@@ -6,7 +6,7 @@ import { GrapevineError } from "../errors.ts";
 import type { ServiceKey } from "../types.ts";
 import { goesBy, type MeshView, protocolAt, type ServiceView } from "../view.ts";
 import type { CandidateQuestion, Tally } from "./candidates.ts";
-import type { ServiceState } from "./services.ts";
+import type { ServiceState, Target } from "./services.ts";
 
 const SUGGESTIONS_MAX = 3;
 /** More services than this are not searched for near names: the answer must stay cheap. */
@@ -71,8 +71,11 @@ function misfit(
       `${key} does not offer port ${port}; it offers ${offered}`,
     );
   }
+  // Pods that are dialled at their addresses may use one port for different protocols.
+  const servesRequests = ({ instance }: Target) =>
+    instance.protocol !== "tcp" && instance.ports.includes(port);
   // Without instances, the service's protocol is that of any one of its ports.
-  if (!speaks && meant.length > 0) {
+  if (!speaks && meant.length > 0 && !(named !== undefined && meant.some(servesRequests))) {
     const remedy =
       "dial it with CONNECT or `grapevine forward`, or register it with --protocol http";
     return new GrapevineError("unsupported", `${key} is registered as tcp: ${remedy}`);

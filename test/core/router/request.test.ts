@@ -419,6 +419,38 @@ describe("a request that cannot be routed", () => {
     expect(mesh.backends.last.instance).toBe("c");
   });
 
+  it("goes by the protocol of the instance that it names, where others speak TCP on that port", () => {
+    const view = meshView([instance("a", "n1", { protocol: "tcp" }), instance("b", "n1")]);
+    const services = [...view.services].map(
+      ([key, each]) => [key, { ...each, protocol: "tcp" }] as const,
+    );
+    const mesh = new RouterFixture({ ...view, services: new Map(services) });
+    const to = (id: string) => front({}, { destination: { ...web, kind: "mesh", instance: id } });
+    expect(refusal(mesh, to("a"))).toMatchObject({ short: "unsupported" });
+    mesh.open(to("b"));
+    expect(mesh.backends.attempts.map((attempt) => attempt.instance)).toEqual(["b"]);
+  });
+
+  it("always reaches the pod that it names, however often that has failed", () => {
+    const pods = ["db-0", "db-1"].map((pod) => instance(pod, "n1", { tags: { pod } }));
+    const mesh = new RouterFixture(meshView(pods));
+    const call = (pod: string) => {
+      const before = mesh.backends.attempts.length;
+      mesh.open(
+        front({ method: "POST" }, { destination: { ...web, kind: "mesh", instance: pod } }),
+      );
+      expect(mesh.backends.attempts).toHaveLength(before + 1);
+      return mesh.backends.last;
+    };
+    for (let round = 0; round < 100; round += 1) {
+      call("db-0").answer(200);
+      call("db-1").answer(500);
+      mesh.clock.advance(50);
+    }
+    call("db-1").answer(200);
+    expect(mesh.record).toMatchObject({ outcome: "answered", status: 200 });
+  });
+
   it("tells an HTTP client how to use a TCP service", () => {
     const mesh = new RouterFixture(meshView([instance("only", "n1", { protocol: "tcp" })]));
     const error = refusal(mesh);
