@@ -108,9 +108,13 @@ export function inNamespaces<Item extends KubernetesObject>(
   return items.filter(({ metadata }) => names.has(metadata.namespace ?? ""));
 }
 
+export function hasFinished({ status }: Pod): boolean {
+  return status?.phase === "Succeeded" || status?.phase === "Failed";
+}
+
 /** A pod that has finished keeps an address in its status, which another pod may have by now. */
-export function hasNetwork({ spec, status }: Pod): boolean {
-  return spec.hostNetwork !== true && status?.phase !== "Succeeded" && status?.phase !== "Failed";
+export function hasNetwork(pod: Pod): boolean {
+  return pod.spec.hostNetwork !== true && !hasFinished(pod);
 }
 
 /** "NAMESPACE/ACCOUNT"; undefined if the account's name is no DNS label, as the mesh requires. */

@@ -2,9 +2,11 @@
 import type { PolicyDocument, PolicyObject } from "../../core/policy.ts";
 import type { WallMillis } from "../../core/types.ts";
 import { keyOfObject } from "../../policies/documents/kinds.ts";
+import { checkObject } from "../policies/policy-file.ts";
 import { distinct, guardOf, ownPortsOf, podServiceOf, protectionOf } from "./node/guards.ts";
 import { portsOf, ServiceIndex } from "./node/instances.ts";
 import {
+  hasFinished,
   hasNetwork,
   inNamespaces,
   isEnrolled,
@@ -26,18 +28,44 @@ export interface PortRow {
   readonly isReachable: boolean;
 }
 
+interface Listed extends KubernetesObject {
+  readonly apiVersion?: string;
+  readonly kind?: string;
+  readonly spec?: unknown;
+}
+
+/** The bridges do not accept these AccessPolicies, so they close nothing. */
+export function invalidPolicies(objects: readonly Listed[]): Listed[] {
+  return objects.filter(({ apiVersion, kind, metadata: { name, namespace }, spec }) => {
+    if (kind !== "AccessPolicy") return false;
+    return (
+      checkObject({ apiVersion, kind, metadata: { name, namespace }, spec }).mistakes.length > 0
+    );
+  });
+}
+
 /** For the pods of labelled namespaces. */
-export function surveyPorts(objects: readonly (KubernetesObject & { kind?: string })[]): PortRow[] {
+export function surveyPorts(objects: readonly Listed[]): PortRow[] {
   const ofKind = (kind: string) => objects.filter((each) => each.kind === kind);
   const namespaces = ofKind("Namespace").filter(isEnrolled);
   const byName = new Map(namespaces.map((each) => [each.metadata.name, each]));
   const index = new ServiceIndex(ofKind("Service") as unknown as Service[]);
-  const protection = protectionOf(ofKind("AccessPolicy").map(asDocument));
-  const pods = inNamespaces(ofKind("Pod") as unknown as Pod[], namespaces).filter(hasNetwork);
+  const invalid = new Set(invalidPolicies(objects));
+  const policies = ofKind("AccessPolicy").filter((each) => !invalid.has(each));
+  const protection = protectionOf(policies.map(asDocument));
+  const pods = inNamespaces(ofKind("Pod") as unknown as Pod[], namespaces).filter(
+    (pod) => !hasFinished(pod),
+  );
   return pods.flatMap((pod) => {
     const services = index.of(pod);
     const namespace = byName.get(pod.metadata.namespace ?? "");
-    const guard = guardOf(pod, services, namespace, protection);
+    // Nothing guards a pod in the network of its node.
+    const guard = guardOf(
+      pod,
+      services,
+      namespace,
+      hasNetwork(pod) ? protection : protectionOf([]),
+    );
     const { guardedPorts, openPorts } = guard;
     const offered = podServiceOf(pod, services, guard)?.spec.ports ?? [];
     const listed = services.flatMap((service) =>

@@ -1,8 +1,10 @@
 /** `grapevine kubernetes ports`: lists the ports of pods that refuse plaintext. */
 import { buffer } from "node:stream/consumers";
-import { type PortRow, surveyPorts } from "../../agent/kubernetes/port-survey.ts";
+import { keyOf } from "../../agent/kubernetes/objects.ts";
+import { invalidPolicies, type PortRow, surveyPorts } from "../../agent/kubernetes/port-survey.ts";
 import { decodeFileText } from "../../core/file-text.ts";
 import { isRecord } from "../../core/trust/fields.ts";
+import { warn } from "../authority.ts";
 import { type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { formatTable, type TableColumn } from "../text-table.ts";
@@ -31,7 +33,11 @@ export const command: Command = {
   async run(call) {
     const text = call.terminal.interactive ? "" : decodeFileText(await buffer(process.stdin));
     const isUnlisted = (row: PortRow) => row.plaintext === "refused" && row.services.length === 0;
-    const all = surveyPorts(readObjects(text));
+    const objects = readObjects(text);
+    const leftOut = (key: string) =>
+      `AccessPolicy ${key} is invalid and left out; its status says why, and whether a former version is in force`;
+    warn(call, invalidPolicies(objects).map(keyOf).map(leftOut));
+    const all = surveyPorts(objects);
     const rows = call.values.has("unlisted") ? all.filter(isUnlisted) : all;
     return print(call, rows, () =>
       rows.length === 0 ? "no such ports\n" : formatTable(rows, COLUMNS, call.terminal.style),

@@ -46,6 +46,25 @@ it("says which ports are more than the mesh offers of one pod", () => {
   expect(closed.map(({ port }) => port)).toEqual([9064, 9065, null]);
 });
 
+it("calls no port closed that an invalid policy or the node's network leaves open", () => {
+  const pod = { kind: "Pod", ...podOf("web-1", "web", { app: "web" }) };
+  const survey = (spec: object, policy: object) => {
+    const items = [
+      { kind: "Namespace", ...labelled("shop") },
+      { ...pod, spec },
+      { kind: "Service", ...serviceOf("other", { app: "other" }) },
+      accessPolicy(policy).object,
+    ];
+    return run(JSON.stringify({ items }));
+  };
+  const stdout = expect.stringMatching(/^shop\/web-1 +others +open/m);
+  expect(survey({ hostNetwork: true }, {})).toMatchObject({ stdout, stderr: "" });
+  expect(survey({}, { alow: [] })).toMatchObject({
+    stdout,
+    stderr: expect.stringContaining("AccessPolicy shop/orders is invalid"),
+  });
+});
+
 it("says what to pipe in", () => {
   expect(run("kind: List")).toMatchObject({
     status: 2,
