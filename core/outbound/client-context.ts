@@ -1,5 +1,5 @@
 /** The interface between a listener and its connections. */
-import type { RequestErrorCode } from "../errors.ts";
+import type { GrapevineError, RequestErrorCode } from "../errors.ts";
 import type { RequestHead } from "../http/message.ts";
 import { NO_FIELDS } from "../http/syntax.ts";
 import type { MeshTarget } from "../names.ts";
@@ -32,6 +32,8 @@ export interface ClientContext {
   readonly isDraining: boolean;
   /** Each response is the last on its connection. */
   readonly isRetiring: boolean;
+  /** Its clients have dialled one instance. They look for another only once their connection has ended. */
+  readonly isPinned?: boolean;
   /** Hosts whose web pages may use a listener for local programs: NAME, *.DOMAIN or *. */
   readonly allowedHosts?: readonly string[] | undefined;
   /** Whether the forwarding fields of this client are believed. By default, nobody's are. */
@@ -47,6 +49,11 @@ export interface ClientContext {
   onClosed(connection: ListenedConnection): void;
   /** Runs the callback once, at the end of the event-loop turn. */
   flushSoon(callback: () => void): void;
+}
+
+/** Whether the connection must end with this failure, as one to the instance itself would have. */
+export function endsConnection(context: ClientContext, { status }: GrapevineError): boolean {
+  return context.isPinned === true && status >= 500;
 }
 
 /** A connection, as seen by its listener. */

@@ -32,7 +32,12 @@ import type { Conn, ConnHandler } from "../sockets.ts";
 import { FLAG_END, FLAG_UNREAD } from "../stream/frames.ts";
 import { HANDSHAKE_RECORD } from "../tls/client-hello.ts";
 import type { ServiceProtocol } from "../types.ts";
-import { type ClientContext, type ListenedConnection, tunnelHead } from "./client-context.ts";
+import {
+  type ClientContext,
+  endsConnection,
+  type ListenedConnection,
+  tunnelHead,
+} from "./client-context.ts";
 import { beginsWithRequest, ClientTunnel, cancelClosed } from "./client-tunnel.ts";
 import { type ListenerMode, RELAY_AUTHORITY } from "./destination.ts";
 import { Http2Downstream } from "./http2-downstream.ts";
@@ -257,7 +262,8 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
       // The client receives what was written, and can tell that the message is incomplete.
       this.#linger();
     } else {
-      reply.fail(error, this.#mayKeepAlive(reply) && !this.#hasLongRest);
+      const isLast = this.#hasLongRest || endsConnection(this.#context, error);
+      reply.fail(error, this.#mayKeepAlive(reply) && !isLast);
       this.#onAnswered();
     }
   }

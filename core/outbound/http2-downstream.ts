@@ -52,7 +52,9 @@ export class Http2Downstream implements ConnectionOwner {
     const now = () => requests.now();
     this.#connection = new Http2Connection(conn, this, { isServer: true, now, flushSoon });
     const unfinished = new Set<Http2Request>();
-    this.#owner = { conn, connection: this.#connection, requests, context, mode, user, unfinished };
+    const connection = this.#connection;
+    const drain = () => this.drain();
+    this.#owner = { conn, connection, requests, context, mode, user, unfinished, drain };
     this.#connection.start();
   }
 

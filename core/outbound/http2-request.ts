@@ -34,7 +34,7 @@ import type { Request } from "../router/request.ts";
 import type { Requests } from "../router/requests.ts";
 import type { Conn } from "../sockets.ts";
 import { FLAG_END, FLAG_TRAILERS } from "../stream/frames.ts";
-import type { ClientContext } from "./client-context.ts";
+import { type ClientContext, endsConnection } from "./client-context.ts";
 import type { ListenerMode } from "./destination.ts";
 import { readDestination, readOutboundRequest, readUser } from "./read-request.ts";
 import { writeRequestId } from "./response-writer.ts";
@@ -57,6 +57,8 @@ export interface Http2RequestOwner {
   readonly user: ProxyUser | undefined;
   /** Requests that were answered early, and whose rest is still being forwarded or dropped. */
   readonly unfinished: Set<Http2Request>;
+  /** Asks the client to open no further streams. */
+  drain(): void;
 }
 
 /** Body chunks that wait to be sent, and what follows them. */
@@ -257,6 +259,7 @@ export class Http2Request implements Caller, StreamHandler {
     const { connection } = this.#owner;
     const stream = this.#stream;
     this.#request = undefined;
+    if (endsConnection(this.#owner.context, error)) this.#owner.drain();
     if (this.#isGrpc && this.#hasHead) {
       // The status of a call follows the messages that have arrived.
       this.#endWith(TEXT, writeText(grpcStatusLines(error), TEXT));

@@ -57,6 +57,8 @@ export interface ListenerLimits extends ConnectionLimits {
 export const LISTENER_LIMITS: ListenerLimits = { ...CONNECTION_LIMITS, connectionsMax: 10_000 };
 
 export interface ListenerOptions {
+  /** How long `drain` leaves idle connections open, unless `retire` has warned their clients. */
+  readonly noticeMs?: number;
   readonly host: string;
   /** 0 selects a free port. */
   readonly port: number;
@@ -159,6 +161,8 @@ interface ReleasedPort {
 
 /** A request may be on its way on a connection that looks idle. */
 const IN_TRANSIT_MS = 50;
+/** Busy clients learn from a response that their connection ends, so only idle ones are closed after this. */
+const NOTICE_MS = 1_000;
 const SWEEP_MS_MAX = 1_000;
 const SWEEP_MS_MIN = 10;
 
@@ -183,14 +187,18 @@ export function createCaptureListener(options: CaptureListenerOptions): Promise<
   const contexts = new WeakMap<CapturedCall, ClientContext>();
   const calls = new Map<ListenedConnection, CapturedCall>();
   const closeEnded = () => {
-    for (const [client, { isOver }] of calls) if (isOver === true) client.drain();
+    const ended = [...calls].filter(([, { isOver }]) => isOver === true);
+    const close = () => {
+      for (const [client] of ended) if (calls.has(client)) client.drain();
+    };
+    if (ended.length > 0) setTimeout(close, NOTICE_MS).unref();
   };
   const onClosed = (client: ListenedConnection) => {
     calls.delete(client);
     if (calls.size === 0) watchers?.delete(closeEnded);
     server.forget(client);
   };
-  const server = new ListenerServer(options, false, (socket) => {
+  const server = new ListenerServer({ ...options, noticeMs: NOTICE_MS }, false, (socket) => {
     const call = callOf(socket);
     if (call === undefined) {
       resetSocket(asSocket(socket).on("error", () => {}));
@@ -221,6 +229,7 @@ function contextOf(
     mode: { value: call.mode },
     user: { value: own.user },
     onClosed: { value: own.onClosed },
+    isPinned: { get: () => call.mode.kind === "service" && call.mode.instance !== undefined },
     isDraining: { get: () => call.isOver === true || shared.isDraining },
     isRetiring: { get: () => call.isOver === true || shared.isRetiring },
   });
@@ -378,7 +387,7 @@ class ListenerServer implements ReplaceableListener {
     await this.stopListening();
     for (const socket of this.#held) socket.destroy();
     if (this.#open.size === 0) return;
-    await delay(IN_TRANSIT_MS);
+    await delay(this.#isRetiring ? IN_TRANSIT_MS : (this.#options.noticeMs ?? IN_TRANSIT_MS));
     for (const connection of [...this.#open]) connection.drain();
     await this.#whenEmpty();
   }

@@ -37,6 +37,7 @@ import {
   portsOf,
   ServiceIndex,
 } from "./instances.ts";
+import { Lingering, LingeringPorts } from "./lingering.ts";
 import { mayBeOfPod, type Placement, place, type SurveyedNamespace } from "./placement.ts";
 import type { RouteProtocols } from "./route-protocols.ts";
 import { type Adopted, ClusterTargets, headlessTargets, whyLeftAlone } from "./targets.ts";
@@ -44,6 +45,8 @@ import { misannotated, shutOut, type Trouble, uncaptured, unoffered } from "./tr
 
 export interface Inputs extends Protection {
   readonly objects: Objects;
+  /** On a clock that never goes back. */
+  readonly nowMs: number;
   /** The API server does not answer, so pods among the objects may be gone. */
   readonly isStale: boolean;
   readonly namespaces: readonly SurveyedNamespace[];
@@ -77,6 +80,8 @@ export class NodeModel {
   readonly #clusterTargets: ClusterTargets;
   #targets: readonly CaptureTarget[] = [];
   readonly #enrolled = reusing(inNamespaces<Service>);
+  readonly #formerNamespaces = new Lingering<Namespace>();
+  readonly #formerPorts = new LingeringPorts();
   readonly #index = reusing((services: readonly Service[]) => new ServiceIndex(services));
 
   /** `adopted`: from the last plan of an earlier agent. */
@@ -101,7 +106,9 @@ export class NodeModel {
     });
     const all = members.flatMap((member) => member.services);
     const selecting = [...new Map(all.map((service) => [keyOf(service), service])).values()];
-    const { instances, network } = this.#offer(members, inputs);
+    const former = this.#formerNamespaces.update(byName, inputs.nowMs);
+    const served = [...members, ...formerMembers(former, found, inputs)];
+    const { instances, network } = this.#offer(served, [...objects.namespaces, ...former], inputs);
     this.#updateTargets(
       services,
       objects.services,
@@ -130,29 +137,39 @@ export class NodeModel {
     };
   }
 
-  #offer(members: readonly Member[], { objects, isStale, mayOffer }: Inputs) {
+  #offer(members: readonly Member[], namespaces: readonly Namespace[], inputs: Inputs) {
+    const { objects, isStale, mayOffer, nowMs } = inputs;
     const instances: Registration[] = [];
     const paths = new Map([...this.#placement].map(([path, uid]) => [uid, path]));
-    const pods = members.map(({ pod, services, isFound }) => {
-      const all = services.flatMap((service) => {
-        const own = instancesOf(pod, service, this.#place);
-        // Another pod may have the address of one that is gone.
-        const isThere = isFound || !isStale;
-        if (!isThere || !mayOffer(keyOf(service))) return own;
-        if (isServing(pod, service)) instances.push(...own);
+    const unready = new Set<Registration>();
+    const listed = members.map(({ pod, services }) => {
+      const own = services.flatMap((service) => {
+        const all = instancesOf(pod, service, this.#place);
+        if (isServing(pod, service)) return all;
         // Its name leads to it no more, but its address does. Without weight, only that reaches it.
-        else if (isHeadless(service)) instances.push(...own.map(withoutWeight));
-        return own;
+        if (isHeadless(service)) return all.map(withoutWeight);
+        for (const each of all) unready.add(each);
+        return all;
       });
+      return [pod.metadata.uid ?? "", own] as const;
+    });
+    const byPod = this.#formerPorts.extend(new Map(listed), nowMs);
+    const pods = members.map(({ pod, services, isFound }) => {
+      const all = byPod.get(pod.metadata.uid ?? "") ?? [];
+      // Another pod may have the address of one that is gone.
+      const isThere = isFound || !isStale;
+      const isOffered = (each: Registration) =>
+        isThere && !unready.has(each) && mayOffer(`${each.namespace}/${each.name}`);
+      instances.push(...all.filter(isOffered));
       // A sandboxed pod listens in a kernel of its own.
       const isEntered = !isOptedOut(pod) && pod.spec.runtimeClassName === undefined;
       const networkPath = isEntered ? paths.get(pod.metadata.uid ?? "") : undefined;
       return { ...localPodOf(pod, all), families: familiesOf(services), networkPath };
     });
-    const labels = objects.namespaces.map(({ metadata }) => [metadata.name, metadata.labels ?? {}]);
+    const labels = namespaces.map(({ metadata }) => [metadata.name, metadata.labels ?? {}]);
     const network: NetworkState = {
       cluster: this.#place.cluster,
-      policies: inNamespaces(objects.networkpolicies, objects.namespaces),
+      policies: inNamespaces(objects.networkpolicies, namespaces),
       namespaces: Object.fromEntries(labels),
       pods,
     };
@@ -214,6 +231,23 @@ export class NodeModel {
       return mayOffer(key) ? [] : [unoffered(key, this.#place.node, reason)];
     });
   }
+}
+
+/** The pods of namespaces that have just left. They finish their calls, but are neither captured nor guarded. */
+function formerMembers(
+  namespaces: readonly Namespace[],
+  found: ReadonlySet<string>,
+  { objects, protocols }: Inputs,
+): Member[] {
+  if (namespaces.length === 0) return [];
+  const index = new ServiceIndex(inNamespaces(objects.services, namespaces));
+  return inNamespaces(objects.pods.filter(hasNetwork), namespaces).map((pod) => ({
+    pod,
+    services: index.of(pod).map((service) => protocols?.asOffered(service) ?? service),
+    isFound: found.has(pod.metadata.uid ?? ""),
+    guardedPorts: [],
+    openPorts: undefined,
+  }));
 }
 
 /** A pod whose calls are not captured is guarded all the same, or it could leave its policies. */

@@ -22,7 +22,7 @@ import { platformTrouble, startedEarly, type Trouble, TroubleLog, unoffered } fr
 
 /** The file of a namespace appears before the namespace is mounted on it, and its processes come later still. */
 const SURVEY_DELAYS_MS = [0, 20, 100, 500];
-/** In case that a notice of the folder is lost. */
+/** In case that a notice of the folder is lost. It also ends what lingers. */
 const SURVEY_INTERVAL_MS = 10_000;
 const BATCH_MS_MIN = 100;
 const BATCH_MS_MAX = 1_000;
@@ -189,6 +189,7 @@ export class NodeAgent {
     const access = this.#isGuarding ? policies.filter(({ kind }) => kind === "AccessPolicy") : [];
     return this.#model.plan({
       objects,
+      nowMs: performance.now(),
       isStale: this.#options.objects.problem !== "",
       namespaces: this.#namespaces,
       view: view(),

@@ -73,6 +73,7 @@ const modelOf = (slot = 0, adopted = {}) =>
 function plan(objects: Partial<Objects>, more: Partial<Inputs> = {}, model = modelOf()) {
   const namespaces = [{ metadata: { name: "shop" } }];
   return model.plan({
+    nowMs: 0,
     objects: { pods: [], services: [], networkpolicies: [], namespaces, ...objects },
     isStale: false,
     namespaces: [namespace(1)],
@@ -386,5 +387,48 @@ describe("a closed namespace", () => {
     expect(plan(objects, closed({})).capture.namespaces).toMatchObject([
       { isExcluded: true, openPorts: [] },
     ]);
+  });
+});
+
+describe("what other agents may still call", () => {
+  const closed = (spec: object) => protectionOf([accessPolicy(spec)]);
+  const targetsOf = (instances: readonly Registration[]) =>
+    plan({}, { view: viewOf({ a: instances }) }).capture.targets.map(({ port }) => port);
+  const portsOf = (instances: readonly Registration[]) =>
+    instances.flatMap(({ ports }) => ports.map(({ servicePort }) => servicePort));
+
+  it("is served for a while after the label is removed, but no longer captured or guarded", () => {
+    const model = modelOf();
+    const networkpolicies = [{ metadata: { name: "in", namespace: "shop" }, spec: {} }];
+    const left = { ...WEB, networkpolicies, namespaces: [] };
+    plan(WEB, closed({}), model);
+    const { instances, network, capture } = plan(left, { ...closed({}), nowMs: 60_000 }, model);
+    expect(instances.map(({ name }) => name)).toEqual(["web", "grapevine-pods"]);
+    expect(network).toMatchObject({ pods: [{ name: "web-1" }], policies: networkpolicies });
+    expect(capture).toMatchObject({ namespaces: [], targets: [], closedAddresses: [] });
+    const later = plan(left, { nowMs: 70_000 }, model);
+    expect([later.instances, later.network.pods]).toEqual([[], []]);
+  });
+
+  it.each<[string, Partial<Inputs>, number[]]>([
+    ["its policy is deleted", {}, []],
+    ["it is exempted", closed({ allow: [{ ports: [9090] }], plaintextPorts: [8080] }), [9090]],
+  ])(
+    "includes a port at a pod's address after %s, though it attracts no calls",
+    (_, next, rest) => {
+      const model = modelOf();
+      const objects = { pods: [pod(1, "loner")] };
+      const [{ id } = {}] = plan(objects, closed({ allow: [{ ports: [9090] }] }), model).instances;
+      const { instances } = plan(objects, next, model);
+      expect(instances.map((each) => each.id)).toEqual([id]);
+      expect([portsOf(instances).sort(), targetsOf(instances)]).toEqual([[8080, 9090], rest]);
+      expect(portsOf(plan(objects, { ...next, nowMs: 10_000 }, model).instances)).toEqual(rest);
+    },
+  );
+
+  it("includes nothing of a pod that is gone", () => {
+    const model = modelOf();
+    plan(WEB, closed({}), model);
+    expect(plan({ ...WEB, pods: [] }, closed({}), model).instances).toEqual([]);
   });
 });
