@@ -14,10 +14,11 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { stageCommand } from "../../packaging/npm/package.ts";
-import { findProgram, type Program } from "../programs/programs.ts";
+import { CONDA_BIN, findProgram, type Program } from "../programs/programs.ts";
 
 /** BusyBox, curl, nft, ip and node. It sleeps until it is told to end. */
 export const TOOLS_IMAGE = "localhost/tools:1";
+export const SERVERS_IMAGE = "localhost/servers:1";
 const IDLE = ["sh", "-c", "trap exit TERM; sleep 1000000 & wait"];
 const PATH = "PATH=/usr/local/bin:/bin";
 
@@ -53,6 +54,10 @@ export function writeImage({ name, layers, config }: Image, file: string): void 
 /** Copies a program to /bin of a layer, with the libraries that it needs. */
 export function addProgram(root: string, name: string, path: string): void {
   cpSync(realpathSync(path), join(root, "bin", name));
+  addLibraries(root, path);
+}
+
+function addLibraries(root: string, path: string): void {
   const { stdout } = spawnSync("ldd", [path], { encoding: "utf8" });
   for (const library of stdout.match(/\/\S+/g) ?? []) {
     mkdirSync(dirname(join(root, library)), { recursive: true });
@@ -86,6 +91,31 @@ export function toolsImage(folder: string): Image {
     if (existsSync("/etc/protocols")) cpSync("/etc/protocols", join(root, "etc/protocols"));
   }
   return { name: TOOLS_IMAGE, layers: [...pauseImage(folder).layers, root] };
+}
+
+/** Debian builds Prometheus without the discovery of pods, so this one is conda-forge's. */
+export const PROMETHEUS = join(CONDA_BIN, "prometheus");
+
+/** Redis, PostgreSQL and Prometheus, on top of the tools. PostgreSQL finds its files by its own path. */
+export function serversImage(folder: string): Image {
+  const root = join(folder, "servers-layer");
+  const postgresql = dirname(realpathSync(findProgram("postgres") ?? ""));
+  if (!existsSync(root)) {
+    for (const program of ["redis-server", "redis-cli"] as const) add(root, program);
+    addProgram(root, "prometheus", PROMETHEUS);
+    const installed = dirname(postgresql);
+    const filter = (path: string) => !/\/(?:bitcode|llvmjit.*|man)$/.test(path);
+    for (const path of [installed, installed.replace("/lib/", "/share/")]) {
+      cpSync(path, join(root, path), { recursive: true, dereference: true, filter });
+    }
+    for (const name of ["postgres", "psql", "pg_basebackup"]) {
+      addLibraries(root, join(postgresql, name));
+    }
+    mkdirSync(join(root, "etc"), { recursive: true });
+    writeFileSync(join(root, "etc/passwd"), "postgres:x:999:999::/tmp:/bin/sh\n");
+  }
+  const config = { Env: [`${PATH}:${postgresql}`], User: "999" };
+  return { name: SERVERS_IMAGE, layers: [...toolsImage(folder).layers, root], config };
 }
 
 /** The packaged command, laid out and configured as by packaging/Dockerfile, on top of the tools. */
