@@ -17,6 +17,7 @@ export const PUBLISHING = [
 /** With another one after a restart, neighbours would call the former for half a minute. */
 const MAC = "--mac-address 02:00:00:00:00:80";
 
+export const DIRECT = ["10.202.0.80:8080", "[fd00:202::80]:8080"];
 export const WEB = { service: "shop/web", ports: "8080:80", check: "/" };
 
 /** Another host, which routes the containers' networks through this one. */
@@ -34,9 +35,17 @@ export async function addOtherHost(host: ContainerHost): Promise<void> {
 }
 
 /** `web` and `near` share the network `front`, and `far` is on the default one. The policy allows only `cart`. */
-export async function runContainers(host: ContainerHost, published: readonly string[]) {
-  await host.run(`${host.engine} network create --subnet 10.202.0.0/24 front`);
-  const flags = `--network front --ip 10.202.0.80 ${MAC} ${published.join(" ")}`;
+export async function runContainers(
+  host: ContainerHost,
+  published: readonly string[],
+  hasIPv6: boolean,
+): Promise<void> {
+  const subnets = `--subnet 10.202.0.0/24 ${hasIPv6 ? "--ipv6 --subnet fd00:202::/64" : ""}`;
+  // A new address is usable at once only without the detection of duplicates.
+  await host.run(`echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad
+  ${host.engine} network create ${subnets} front`);
+  const addresses = `--ip 10.202.0.80 ${hasIPv6 ? "--ip6 fd00:202::80" : ""}`;
+  const flags = `--network front ${addresses} ${MAC} ${published.join(" ")}`;
   const lasting = "--restart always";
   await runContainer(host, "web", WEB, `${lasting} ${flags}`, echoCommand(host, "web"));
   await runContainer(host, "near", { workload: "shop/near" }, `${lasting} --network front`);
@@ -54,7 +63,7 @@ export async function openRoutes(host: ContainerHost, ports: readonly number[]):
   const all = { ...callers, far: inside("far"), web: inside("web") };
   const found = Object.entries(all).map(async ([caller, prefix]) => {
     const loopback = caller === "host" ? ["127.0.0.1", "[::1]"] : [];
-    const urls = ["10.202.0.80:8080", ...published([...hosts, ...loopback])];
+    const urls = [...DIRECT, ...published([...hosts, ...loopback])];
     const calls = urls.map((url) => `-o /dev/null 'http://${url}'`).join(" ");
     const options = "-gs --parallel --parallel-immediate --connect-timeout 1 -m 3";
     const { text } = await host.attempt(

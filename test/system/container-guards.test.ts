@@ -1,6 +1,6 @@
 /**
  * Compares who reaches a container without an AccessPolicy and with one, on real engines. GRAPEVINE_TEST_LONG=1 adds
- * Docker without its userland proxy, Podman, and restarts.
+ * other settings of Docker, Podman, and restarts.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import {
@@ -11,7 +11,14 @@ import {
   type Started,
   type StartedAgent,
 } from "../containers/host.ts";
-import { addOtherHost, openRoutes, PUBLISHING, runContainers, WEB } from "../containers/routes.ts";
+import {
+  addOtherHost,
+  DIRECT,
+  openRoutes,
+  PUBLISHING,
+  runContainers,
+  WEB,
+} from "../containers/routes.ts";
 import { echoCommand, runContainer, startDns } from "../containers/servers.ts";
 
 const CURL = "curl -gsS -m 5";
@@ -24,10 +31,12 @@ spec: { targetRefs: [{ name: web }], allow: [{ from: [shop/cart] }] }
 const SETUPS = [
   { name: "Docker", engine: "docker", flags: "" },
   { name: "Docker without its proxy", engine: "docker", flags: "--userland-proxy=false" },
+  { name: "Docker with live restore and IPv6", engine: "docker", flags: "--live-restore" },
   { name: "Podman", engine: "podman", flags: "" },
 ] as const;
 
-describe.each(IS_LONG ? SETUPS : SETUPS.slice(0, 1))("$name", ({ engine, flags }) => {
+describe.each(IS_LONG ? SETUPS : SETUPS.slice(0, 1))("$name", ({ name, engine, flags }) => {
+  const hasIPv6 = name.endsWith("IPv6");
   const isDocker = engine === "docker";
   const agentFlags = `--dev --capture ${engine} --data-threads 0 --drain-timeout 1s`;
   let host: ContainerHost;
@@ -35,7 +44,8 @@ describe.each(IS_LONG ? SETUPS : SETUPS.slice(0, 1))("$name", ({ engine, flags }
   let agent: StartedAgent;
   /** Without a policy. */
   let plain: string[];
-  const isOwn = (route: string) => route.startsWith("host ") || route === "web 10.202.0.80:8080";
+  const isOwn = (route: string) =>
+    route.startsWith("host ") || DIRECT.some((url) => route === `web ${url}`);
   const expectGuarded = async () =>
     expect(await openRoutes(host, PORTS)).toEqual(plain.filter(isOwn));
   const whenServed = () => host.until(`${engine} exec cart ${CURL} web.shop.mesh`, /^web to/);
@@ -53,7 +63,10 @@ describe.each(IS_LONG ? SETUPS : SETUPS.slice(0, 1))("$name", ({ engine, flags }
       daemon = await (isDocker ? host.startDocker(flags) : host.startEngine());
       // Podman publishes on IPv6 only what has such an address.
       const published = PUBLISHING.filter((each) => isDocker || !each.includes("[::]"));
-      [agent] = await Promise.all([host.startAgent(agentFlags), runContainers(host, published)]);
+      [agent] = await Promise.all([
+        host.startAgent(agentFlags),
+        runContainers(host, published, hasIPv6),
+      ]);
       await whenServed();
       plain = await openRoutes(host, PORTS);
       await guard();
@@ -63,8 +76,9 @@ describe.each(IS_LONG ? SETUPS : SETUPS.slice(0, 1))("$name", ({ engine, flags }
     it("leaves it open to its host and to itself, and to nobody else", async () => {
       const usual = ["host 127.0.0.1:8003", "near 10.202.0.1:8002", "other 10.201.0.1:8005"];
       const relayed = ["far 10.201.0.1:8001", "other [fd00:201::1]:8004", "web 10.201.0.1:8001"];
-      const hasProxy = isDocker && flags === "";
+      const hasProxy = isDocker && !flags.includes("proxy=false");
       expect(plain).toEqual(expect.arrayContaining([...usual, ...(hasProxy ? relayed : [])]));
+      expect(plain.includes(`near ${DIRECT[1]}`)).toBe(hasIPv6);
       await expectGuarded();
       for (const caller of ["ip netns exec other", `${engine} exec near`]) {
         const { text } = await host.attempt(`${caller} ${CURL} 10.201.0.1:8001`);
@@ -125,6 +139,18 @@ describe.each(IS_LONG ? SETUPS : SETUPS.slice(0, 1))("$name", ({ engine, flags }
       await host.run(`nft delete table inet grapevine_${engine}`);
       await host.until("nft list tables", new RegExp(`grapevine_${engine}`));
       await expectGuarded();
+    });
+
+    it.runIf(IS_LONG && isDocker)("guards it on a network that it joins later", async () => {
+      await host.run("docker network connect bridge web");
+      const format = "{{.NetworkSettings.Networks.bridge.IPAddress}}";
+      const address = await host.run(`docker inspect --format '${format}' web`);
+      await host.until("nft list table inet grapevine_docker", new RegExp(`${address} . 8080`));
+      const { text } = await host.attempt(`docker exec far ${CURL} ${address}:8080`);
+      expect(text).toContain("Failed to connect");
+      expect((await openRoutes(host, PORTS)).filter((route) => !isOwn(route))).toEqual([]);
+      await whenServed();
+      await host.run("docker network disconnect bridge web");
     });
 
     it.runIf(IS_LONG)("guards a port that the owner of its network publishes", async () => {
