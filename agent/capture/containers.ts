@@ -67,16 +67,16 @@ export function containerStates(
   refused: ReadonlyMap<Registration, string>,
 ): NamespaceState[] {
   const byPath = new Map(namespaces.map((each) => [each.path, each]));
-  return planned.map(
-    ({ container: { name, namespace: path = "" }, workload = "", instances, problem }) => {
-      const known = byPath.get(path);
-      const state = path === "" ? "failed" : (known?.state ?? "waiting");
-      const problems = [
-        problem,
-        known?.problem ?? "it is being set up",
-        ...instances.map((each) => refused.get(each)),
-      ];
-      return { path, name, workload, state, problem: problems.find(Boolean) ?? "" };
-    },
-  );
+  return planned.map(({ container, workload = "", instances, problem }) => {
+    const { name, namespace: path = "" } = container;
+    const known = byPath.get(path);
+    const state = path === "" || container.problem !== "" ? "failed" : (known?.state ?? "waiting");
+    const problems = [
+      container.problem,
+      problem,
+      known?.problem ?? "it is being set up",
+      ...instances.map((each) => refused.get(each)),
+    ];
+    return { path, name, workload, state, problem: problems.find(Boolean) ?? "" };
+  });
 }

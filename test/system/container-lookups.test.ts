@@ -179,6 +179,23 @@ data: { ca.crt: ${JSON.stringify(await host.run("cat /run/cert.pem"))} }
       },
     );
 
+    it.runIf(IS_LONG && isDocker)(
+      "says so if it cannot learn a container's DNS servers",
+      async () => {
+        await runContainer(host, "hidden", { workload: "shop/hidden" });
+        await host.whenCaptured("hidden");
+        // Any event makes the parent look at the container again.
+        await host.run(`rm $(docker inspect --format '{{.ResolvConfPath}}' hidden)
+      docker rename hidden unread`);
+        await host.until(
+          "grapevine capture list",
+          /unread +\S+ +failed +.*cannot read its DNS servers/,
+        );
+        await host.until("docker exec unread grep -c grapevine-captured /proc/net/unix", /^0$/);
+        await host.run("docker rm -f unread");
+      },
+    );
+
     it.runIf(IS_LONG && !isDocker)("captures it in a container that has only IPv6", async () => {
       await host.run("podman network create --subnet fd00:6::/64 six");
       await runContainer(host, "six", { workload: "shop/six" }, "--network six --ip6 fd00:6::6");

@@ -64,7 +64,7 @@ export interface Container {
   readonly imageLabels: readonly string[];
   /** Stands for a path in requests. Containers of a pod share it. */
   readonly namespace: string | undefined;
-  /** Why it has no `namespace`, or "". */
+  /** Why it has no `namespace` or no `resolvers`, or "". */
   readonly problem: string;
   /** IPv4 first. */
   readonly addresses: readonly string[];

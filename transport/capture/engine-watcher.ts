@@ -138,7 +138,8 @@ export class EngineWatcher {
         .map(([name]) => name);
     const owner = await this.#ownerOf(inspected);
     // The engine's own file, not one that the container could replace with a link.
-    const resolvConf = ResolvConfPath && unlessGone(() => readFileSync(ResolvConfPath, "utf8"));
+    const resolvConf = ResolvConfPath ? readHostFile(ResolvConfPath) : "";
+    const unread = resolvConf === undefined ? unreadable(ResolvConfPath) : "";
     const descriptor = unlessGone(() => openNamespace(`/proc/${State.Pid}/ns/net`));
     const inode = descriptor === undefined ? undefined : fstatSync(descriptor).ino;
     const addresses = descriptor === undefined ? [] : addressesOf(inspected, descriptor);
@@ -149,9 +150,10 @@ export class EngineWatcher {
       labels,
       imageLabels,
       namespace,
-      problem: descriptor === undefined ? UNSEEN : namespace === undefined ? IN_HOST_NETWORK : "",
+      problem:
+        descriptor === undefined ? UNSEEN : namespace === undefined ? IN_HOST_NETWORK : unread,
       addresses,
-      resolvers: readResolvers(resolvConf ?? ""),
+      resolvers: resolvConf === undefined ? [] : readResolvers(resolvConf),
       isReady:
         State.Status === "running" && !/^(?:starting|unhealthy)$/.test(State.Health?.Status ?? ""),
     };
@@ -224,6 +226,16 @@ function ownLabels(
   labels: Readonly<Record<string, string>> | null | undefined,
 ): [string, string][] {
   return Object.entries(labels ?? {}).filter(([name]) => name.startsWith(LABEL_PREFIX));
+}
+
+/** A parent in a container has other mounts than the engine, but sees the host's first process. */
+function readHostFile(path: string): string | undefined {
+  const read = (root: string) => unlessGone(() => readFileSync(root + path, "utf8"));
+  return read("") ?? read("/proc/1/root");
+}
+
+function unreadable(resolvConf = ""): string {
+  return `the agent cannot read its DNS servers in ${resolvConf}; give it the engine's folder at that path`;
 }
 
 function publishedBy({ NetworkSettings }: InspectedContainer): PublishedPort[] {

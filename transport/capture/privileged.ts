@@ -126,7 +126,7 @@ export class Privileged {
     table.load(captureTable(rules, this.#targets, !isHost), verify);
     if (isHost) this.#redirectHostDns(rules.isCapturing ? rules.resolvers : []);
     this.#published?.guard(path, rules.guardedPorts, verify);
-    if (rules.isCapturing) return start?.announce() ?? false;
+    if (rules.isCapturing && rules.resolvers.length > 0) return start?.announce() ?? false;
     start?.withdraw();
     return false;
   }
