@@ -11,14 +11,14 @@ process.once("SIGTERM", () => setTimeout(process.exit, 3000));`;
 
 /** One client keeps its connection, and one opens a new one for each call. Neither retries. */
 const LOAD = `
-const { Agent, get } = require("node:http"), fs = require("node:fs"), [url, pauseMs] = process.argv.slice(1);
+const { Agent, get } = require("node:http"), fs = require("node:fs"), [url, pauseMs, timeoutMs, file] = process.argv.slice(1);
 const tally = { calls: 0, plaintext: 0, slowestMs: 0, failures: [], isDone: false };
-const save = () => { fs.writeFileSync("/tmp/next", JSON.stringify(tally)); fs.renameSync("/tmp/next", "/tmp/tally"); };
-const call = (agent) => new Promise((done) => get(url, { agent }, (response) =>
+const save = () => { fs.writeFileSync(file + ".next", JSON.stringify(tally)); fs.renameSync(file + ".next", file); };
+const call = (agent) => new Promise((done) => get(url, { agent, signal: AbortSignal.timeout(Number(timeoutMs)) }, (response) =>
   require("node:stream/consumers").text(response).then((body) => done(response.statusCode + " " + body), (error) => done(error.message)),
 ).on("error", (error) => done(error.message)));
 async function run(agent) {
-  while (!fs.existsSync("/tmp/stop")) {
+  while (!fs.existsSync(file + ".stop")) {
     const start = Date.now(), outcome = await call(agent);
     tally.calls += 1;
     tally.slowestMs = Math.max(tally.slowestMs, Date.now() - start);
@@ -38,16 +38,22 @@ export interface Tally {
   readonly isDone: boolean;
 }
 
-/** Calls a URL from a pod. The result ends that, once there have been enough calls. */
-export async function startCalls(cluster: Cluster, pod: string, url: string, pauseMs: number) {
-  const start = `node -e '${LOAD}' ${url} ${pauseMs} >/dev/null 2>&1 &`;
-  await cluster.exec(pod, `rm -f /tmp/stop /tmp/tally; ${start}`);
-  const read = async (): Promise<Tally> => JSON.parse(await cluster.exec(pod, "cat /tmp/tally"));
+/** Calls a URL from a pod, and counts in `file`. The result ends that, once there have been enough calls. */
+export async function startCalls(
+  cluster: Cluster,
+  pod: string,
+  url: string,
+  pauseMs: number,
+  { file = "/tmp/tally", timeoutMs = 120_000 } = {},
+) {
+  const start = `node -e '${LOAD}' ${url} ${pauseMs} ${timeoutMs} ${file} >/dev/null 2>&1 &`;
+  await cluster.exec(pod, `rm -f ${file} ${file}.stop; ${start}`);
+  const read = async (): Promise<Tally> => JSON.parse(await cluster.exec(pod, `cat ${file}`));
   await until(async () => (await read()).calls > 0);
   return async (callsMin: number): Promise<Tally> => {
     const wanted = Math.max(callsMin, (await until(read)).calls + 20);
     await until(async () => (await read()).calls >= wanted, 600_000);
-    await cluster.exec(pod, "touch /tmp/stop");
+    await cluster.exec(pod, `touch ${file}.stop`);
     await until(async () => (await read()).isDone);
     return await read();
   };
