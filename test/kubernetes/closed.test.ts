@@ -22,10 +22,10 @@ const serverOn = (ports: readonly number[]) => `for (const port of [${ports}])
 process.on("SIGTERM", () => {});
 setInterval(() => require("node:fs").existsSync("/tmp/exit") && process.exit(), 500);`;
 
-/** Prints those of the ADDRESS=PORT that accept a connection. */
+/** Prints those of the ADDRESS=PORT that do not refuse a connection at once. */
 const SCAN = `Promise.all(process.argv.slice(1).map((end) => new Promise((done) => {
   const [host, port] = end.split("="), socket = require("node:net").connect({ host, port, timeout: 2000 });
-  socket.on("connect", () => done([end])).on("error", () => done([])).on("timeout", () => done([]));
+  socket.on("connect", () => done([end])).on("error", () => done([])).on("timeout", () => done([end + ":hangs"]));
 }))).then((open) => process.stdout.write(open.flat().join(" "), () => process.exit()))`;
 
 const inClosed = (...args: string[]) => east.kubectl("-n", "closed", ...args);
@@ -68,7 +68,7 @@ async function scan(pods: readonly string[] = SERVERS): Promise<string[]> {
       open
         .join(" ")
         .match(/\S+/g)
-        ?.map((end) => `${ends.get(end)}`),
+        ?.map((end) => ends.get(end) ?? end),
     ),
   ].sort();
 }

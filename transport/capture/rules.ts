@@ -136,12 +136,19 @@ export function guardTable(
   closed: readonly ClosedAddress[] = [],
 ): Table {
   const isForeign = "fib saddr type != local";
-  const chains = chain("postrouting", "type filter hook postrouting priority 90", [
-    `ip daddr . tcp dport @ends4 ${isForeign} drop`,
-    `ip6 daddr . tcp dport @ends6 ${isForeign} drop`,
-    `${SYN} ip daddr @closed4 ip daddr . tcp dport != @open4 ${isForeign} drop`,
-    `${SYN} ip6 daddr @closed6 ip6 daddr . tcp dport != @open6 ${isForeign} drop`,
-  ]);
+  const refused = [
+    `ip daddr . tcp dport @ends4 ${isForeign}`,
+    `ip6 daddr . tcp dport @ends6 ${isForeign}`,
+    `${SYN} ip daddr @closed4 ip daddr . tcp dport != @open4 ${isForeign}`,
+    `${SYN} ip6 daddr @closed6 ip6 daddr . tcp dport != @open6 ${isForeign}`,
+  ];
+  const endingIn = (verdict: string) => refused.map((match) => `${match} ${verdict}`);
+  const chains = [
+    // A caller whose capture follows a moment later would otherwise repeat its SYN past the mesh, and hang.
+    chain("forward", "type filter hook forward priority -10", endingIn("reject with tcp reset")),
+    // This hook cannot reject, but sees every packet.
+    chain("postrouting", "type filter hook postrouting priority 90", endingIn("drop")),
+  ].join("");
   const hosts = closed.map(({ host }) => addressText(host));
   const open = endSets(
     closed.flatMap(({ host, openPorts }) => openPorts.map((port) => ({ host, port }))),
