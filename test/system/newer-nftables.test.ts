@@ -1,20 +1,11 @@
 /** Capture shares its namespaces with programs that bring a newer nft. */
-import { spawnSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
 import { isMissing } from "../programs/programs.ts";
+import { isolated } from "../transport/capture/isolated.ts";
 
 const NEWER_SET = `${process.execPath} test/transport/capture/newer-set/main.ts`;
 const LOADER = `${process.execPath} test/transport/capture/table-loader/main.ts`;
 const LIFE = "10.0.0.1 . 80\n10.0.0.1 . 81\n10.0.0.1 . 81\nremoved: true, then false\n";
-
-/** In a network of its own, where no other process is visible. */
-function isolated(script: string) {
-  const namespaces = ["--net", "--pid", "--fork", "--mount-proc"];
-  const env = { PATH: `${process.env["PATH"]}:/usr/sbin` };
-  const command = [...namespaces, "sh", "-ec", `ulimit -c 0; ${script}`];
-  const { status, stdout, stderr } = spawnSync("unshare", command, { encoding: "utf8", env });
-  return { status, stdout, stderr };
-}
 
 describe.skipIf(isMissing("nft") || isolated("true").status !== 0)("a set of nft 1.1.2", () => {
   it("in another program's table changes nothing, and stays", () => {

@@ -218,7 +218,13 @@ export function callerTable(): string {
     `meta mark ${CALLER_MARK} ct mark set ${CALLER_MARK}`,
     `ct mark ${CALLER_MARK} meta mark set ${CALLER_MARK}`,
   ]);
-  return `${removal(TABLES.callers)}table inet ${TABLES.callers} {\n${marking}}\n`;
+  // Only the first translation counts. This one changes nothing, and keeps the call from rules for
+  // the pod's own calls, such as those of an earlier release during an upgrade.
+  const pinning = chain("pinning", "type nat hook output priority -140", [
+    `meta mark ${CALLER_MARK} dnat ip to ip daddr`,
+    `meta mark ${CALLER_MARK} dnat ip6 to ip6 daddr`,
+  ]);
+  return `${removal(TABLES.callers)}table inet ${TABLES.callers} {\n${marking}${pinning}}\n`;
 }
 
 /** Succeeds whether or not the table exists. */
