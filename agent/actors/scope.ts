@@ -68,6 +68,10 @@ class ActorScope extends AsyncResource implements TurnScope {
   queueMicrotask(callback: () => void): void {
     queueMicrotask(callback);
   }
+
+  afterMicrotasks(callback: () => void): void {
+    queueMicrotask(() => process.nextTick(callback));
+  }
 }
 
 function enterHook(): Serving | undefined {

@@ -192,7 +192,7 @@ export class Attempts implements Interfered {
   readonly failed = (): Attempt | undefined => {
     const scope = this.activation.scope?.current();
     if (!(scope instanceof Attempt && scope.hasFailed && scope.attempts === this)) {
-      this.#interference?.onOtherActive();
+      this.#interference?.writes?.onOtherActive();
       return undefined;
     }
     if (this.running !== undefined) this.#watchInterference()?.suspect();
@@ -245,6 +245,7 @@ export class Attempts implements Interfered {
   onResumed(attempt: Attempt): void {
     if (attempt === this.running) this.#interference?.onRunningActive();
     else if (attempt.hasFailed) this.#interference?.onFailedResumed();
+    else this.#interference?.writes?.onLeftoverResumed();
   }
 
   onAwait(attempt: Attempt, promise: object | undefined): void {
@@ -259,29 +260,35 @@ export class Attempts implements Interfered {
   }
 
   onSuspended(attempt: Attempt): void {
-    if (!attempt.hasFailed) this.#interference?.onOtherSuspended();
-    else this.#undoWrite(attempt, this.#interference?.onFailedSuspended());
+    if (attempt.hasFailed) {
+      this.#interference?.onFailedSuspended();
+      this.#undoWriteOf(attempt);
+    } else this.#interference?.writes?.onOtherSuspended();
+  }
+
+  /** The state with what successful turns are known to have changed since the last turn. */
+  get trustedBytes(): Uint8Array | undefined {
+    return this.#interference?.trustedBytes;
   }
 
   #onActive(attempt: Attempt): void {
-    if (!attempt.hasFailed) this.#interference?.onOtherActive();
-    else this.#undoWrite(attempt, this.#interference?.onFailedActive());
+    if (attempt.hasFailed) this.#undoWriteOf(attempt);
+    else this.#interference?.writes?.onOtherActive();
   }
 
-  /** `before`: the state before the write; undefined if there was none. */
-  #undoWrite(failed: Attempt, before: Uint8Array | undefined): void {
+  #undoWriteOf(failed: Attempt): void {
+    const before = this.#interference?.writes?.onFailedActive();
     if (before === undefined) return;
     if (this.running === undefined) this.state?.restore(decodeCopy(before));
     else this.#taint(`${failed.label} had failed, and has changed the state meanwhile`);
-    this.#interference?.onUndone();
+    // The same stretch of code may write again.
+    this.#interference?.writes?.onFailedResumed();
     failed.refuse("changed its state");
   }
 
   onDependence(): void {
     const remedy = "bind the tasks of a queue with AsyncResource.bind";
     this.#taint(`it has waited for work that counts as that of a failed turn; ${remedy}`);
-    // The factory makes a new queue.
-    this.activation.stop();
   }
 
   #taint(why: string): void {
@@ -290,6 +297,8 @@ export class Attempts implements Interfered {
     const what = `${running.label} of ${this.activation.type}/${this.activation.key} is not saved`;
     const options = { executed: "unknown", saved: "no" } as const;
     running.taint ??= new GrapevineError("state_invalid", `${what}: ${why}`, options);
+    // The factory makes new queues and references, which the failed turn does not hold.
+    this.activation.stop();
   }
 
   #endTurn(): void {

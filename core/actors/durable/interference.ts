@@ -9,18 +9,12 @@
 import type { Timer } from "../../seams.ts";
 import type { Millis } from "../../types.ts";
 import type { ActivationOwner, TurnScope } from "../activation.ts";
-import { isCheckDue } from "./limits.ts";
+import { type Guarded, WriteGuard } from "./write-guard.ts";
 
 /** How long after a failure the objects that other turns may have kept are guarded. */
 const GUARD_MS = 30_000;
 
-export interface Interfered {
-  /** Changes whenever a turn begins or ends. */
-  readonly epoch: number;
-  /** Such an actor is guarded whatever that costs, because its methods surely share objects. */
-  readonly isKeptByFactory: boolean;
-  /** Undefined if the state cannot be encoded. */
-  stateBytes(): Uint8Array | undefined;
+export interface Interfered extends Guarded {
   /** The running turn has waited for work that counts as that of a failed one. */
   onDependence(): void;
 }
@@ -39,15 +33,22 @@ export class Interference {
   /** The running microtask was queued by a failed turn. */
   #isCausedByFailed = false;
   readonly #settledByFailed = new WeakSet<object>();
-  /** The state as other code has left it. Undefined while that may be changing it. */
-  #checkpoint: { readonly epoch: number; readonly bytes: Uint8Array } | undefined;
-  #encodedAt = 0;
-  #encodedBytes = 0;
+  readonly #writes: WriteGuard;
 
   constructor(subject: Interfered, scope: TurnScope, clock: Pick<ActivationOwner, "at" | "now">) {
     this.#subject = subject;
     this.#scope = scope;
     this.#clock = clock;
+    this.#writes = new WriteGuard(subject, scope, clock);
+  }
+
+  /** Undefined unless kept objects are being guarded. */
+  get writes(): WriteGuard | undefined {
+    return this.#guard === undefined ? undefined : this.#writes;
+  }
+
+  get trustedBytes(): Uint8Array | undefined {
+    return this.#writes.trustedBytes;
   }
 
   /** V8 reports the continuation of an `await` only if that has begun under observation. */
@@ -59,11 +60,11 @@ export class Interference {
   guardKeptObjects(): void {
     this.#guard?.cancel();
     this.#guard = this.#clock.at((this.#clock.now() + GUARD_MS) as Millis, () => {
-      this.#guard = this.#checkpoint = undefined;
+      this.#guard = undefined;
       this.#update();
     });
     this.#update();
-    this.#takeCheckpoint(true);
+    this.#writes.onTurnEnd();
   }
 
   /** A failed turn uses its context while another turn runs. */
@@ -77,12 +78,12 @@ export class Interference {
     this.#isSuspect = false;
     this.#isPreparing = false;
     this.#update();
-    this.#takeCheckpoint(false);
+    this.writes?.onTurnEnd();
   }
 
   end(): void {
     this.#guard?.cancel();
-    this.#guard = this.#checkpoint = undefined;
+    this.#guard = undefined;
     this.onTurnEnd();
   }
 
@@ -97,61 +98,13 @@ export class Interference {
     if (this.#isSuspect) this.#settledByFailed.add(promise);
   }
 
-  /** Code that does not belong to a failed turn uses a promise or its context. */
-  onOtherActive(): void {
-    this.#checkpoint = undefined;
-  }
-
-  onOtherSuspended(): void {
-    this.#takeCheckpoint(false);
-  }
-
   onFailedResumed(): void {
     if (this.#isSuspect) this.#openBracket();
-    this.#takeCheckpoint(this.#subject.isKeptByFactory);
+    this.writes?.onFailedResumed();
   }
 
-  /**
-   * Returns the former state, if the failed turn has changed it. When its `await` began before the
-   * observation, the promise that it makes or settles next is the only sign that it has run.
-   */
-  onFailedActive(): Uint8Array | undefined {
-    return this.#isAffordable() ? this.#stateBeforeChange() : undefined;
-  }
-
-  /** Returns the former state, if the continuation has changed it. */
-  onFailedSuspended(): Uint8Array | undefined {
+  onFailedSuspended(): void {
     this.#closeBracket();
-    return this.#subject.isKeptByFactory ? this.#stateBeforeChange() : this.onFailedActive();
-  }
-
-  onUndone(): void {
-    this.#takeCheckpoint(true);
-  }
-
-  #takeCheckpoint(isRequired: boolean): void {
-    if (this.#guard === undefined) return;
-    const bytes = isRequired || this.#isAffordable() ? this.#encode() : undefined;
-    this.#checkpoint = bytes && { epoch: this.#subject.epoch, bytes };
-  }
-
-  #stateBeforeChange(): Uint8Array | undefined {
-    const checkpoint = this.#checkpoint;
-    if (checkpoint?.epoch !== this.#subject.epoch) return undefined;
-    const bytes = this.#encode();
-    const isSame = bytes !== undefined && Buffer.compare(checkpoint.bytes, bytes) === 0;
-    return isSame ? undefined : checkpoint.bytes;
-  }
-
-  #isAffordable(): boolean {
-    return isCheckDue(this.#encodedBytes, this.#clock.now() - this.#encodedAt);
-  }
-
-  #encode(): Uint8Array | undefined {
-    const bytes = this.#subject.stateBytes();
-    this.#encodedAt = this.#clock.now();
-    this.#encodedBytes = bytes?.length ?? 0;
-    return bytes;
   }
 
   /** Microtasks run in order, so those between two markers were queued by the code between them. */

@@ -41,6 +41,8 @@ interface Ranges {
 
 /** The last walk that has met each object, in any actor of the process. */
 const marks = new WeakMap<object, { readonly owner: symbol }>();
+/** The field of the state in which the last walk has met each object at the top. */
+const homes = new WeakMap<object, string>();
 
 class Walk {
   repair: Repair | undefined;
@@ -54,6 +56,12 @@ class Walk {
 
   /** Returns the value, or a copy to take its place. */
   visit(value: object): unknown {
+    const claimed = this.#claim(value);
+    if (claimed === value) this.#descend(value);
+    return claimed;
+  }
+
+  #claim(value: object): unknown {
     const mark = marks.get(value);
     const isElsewhere =
       mark === this.#mark || (mark !== undefined && mark.owner !== this.#mark.owner);
@@ -65,11 +73,40 @@ class Walk {
       return decodeCopy(encodeValue(value, true));
     }
     marks.set(value, this.#mark);
-    if (Array.isArray(value)) this.#visitList(value);
-    else if (isRecord(value)) this.#visitFields(value);
-    else if (value instanceof Map) this.#visitMap(value);
-    else if (value instanceof Set) this.#visitSet(value);
     return value;
+  }
+
+  #descend(value: object): void {
+    if (Array.isArray(value)) this.#visitList(value);
+    else if (isRecord(value)) {
+      if (this.#path.length === 0) this.#visitTop(value);
+      else this.#visitFields(value, Object.keys(value));
+    } else if (value instanceof Map) this.#visitMap(value);
+    else if (value instanceof Set) this.#visitSet(value);
+  }
+
+  /** An object stays in the field that has held it before, because the factory may have taken it from there. */
+  #visitTop(fields: Record<string, unknown>): void {
+    const settled: string[] = [];
+    const others: string[] = [];
+    for (const name of Object.keys(fields)) {
+      const item = fields[name];
+      if (typeof item !== "object" || item === null) continue;
+      this.#path.push(name);
+      if (homes.get(item) === name) {
+        const next = this.#claim(item);
+        if (next === item) settled.push(name);
+        else Object.defineProperty(fields, name, { value: next });
+      } else others.push(name);
+      this.#path.pop();
+    }
+    for (const name of settled) {
+      this.#path.push(name);
+      this.#descend(fields[name] as object);
+      this.#path.pop();
+    }
+    this.#visitFields(fields, others);
+    for (const name of others) homes.set(fields[name] as object, name);
   }
 
   #child(step: string | number, value: unknown): unknown {
@@ -93,8 +130,8 @@ class Walk {
     return hasChanged;
   }
 
-  #visitFields(fields: Record<string, unknown>): void {
-    for (const name of Object.keys(fields)) {
+  #visitFields(fields: Record<string, unknown>, names: readonly string[]): void {
+    for (const name of names) {
       const item = fields[name];
       const next = this.#child(name, item);
       if (!Object.is(next, item)) Object.defineProperty(fields, name, { value: next });

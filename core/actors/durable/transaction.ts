@@ -287,7 +287,8 @@ export class Transaction {
       const what = `${this.actor.type}/${this.actor.key} changed its state between turns`;
       this.#warn(fate, `${what}; ${fate}; await the work in its method, or use ctx.after()`);
     };
-    if (this.state.undoDoubtfulChanges(() => decodeCopy(this.#keptBytes))) {
+    const good = () => decodeCopy(this.attempts.trustedBytes ?? this.#keptBytes);
+    if (this.state.undoDoubtfulChanges(good)) {
       warn("that change is lost, because it may be that of a failed turn");
     }
     if (!this.isTouched()) return;

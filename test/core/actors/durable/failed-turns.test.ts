@@ -192,15 +192,17 @@ it("in a plain process, a turn fails only if a failed one has written into it", 
   expect(JSON.parse(execFileSync(process.execPath, [program], { encoding: "utf8" }))).toEqual({
     "plain, credit": [null, 3_001],
     "plain, creditFirst": [null, 3_001],
+    "plain, creditInCallback": [null, 3_001],
     "plain, release": [null, 3_000],
     "plain, releaseAndLinger": [null, 3_007],
     "keeping, credit": ["saved: no", 3_000],
     "keeping, creditFirst": ["saved: no", 3_000],
+    "keeping, creditInCallback": [null, 3_001],
     "keeping, release": [null, 3_000],
-    // The factory's objects are not trusted between turns once a turn has failed.
-    "keeping, releaseAndLinger": [null, 3_000],
+    "keeping, releaseAndLinger": [null, 3_007],
     "caching, credit": ["saved: no", 3_000],
     "caching, creditFirst": ["saved: no", 3_000],
+    "caching, creditInCallback": [null, 3_001],
     "caching, release": [null, 3_000],
     "caching, releaseAndLinger": [null, 3_007],
   });
@@ -237,12 +239,21 @@ describe("references that the factory keeps", () => {
     expect(problems()).toEqual([expect.stringContaining("after run had failed")]);
   });
 
+  it("stay in their field when another one takes the same object", async () => {
+    let log: string[] = [];
+    const { run, stored } = setUp((ctx) => ({ log } = ctx.state));
+    await run((ctx) => void Object.assign(ctx.state.account, { log }));
+    await run(() => log.push("next"));
+    expect(stored()).toEqual({ account: { cents: 3_000, log: [] }, log: ["next"] });
+  });
+
   it("let no write of a failed turn into another turn, which fails instead", async () => {
     let account = { cents: 0 };
-    const { run, fail, stored } = setUp((ctx) => ({ account } = ctx.state));
+    const { host, run, fail, stored } = setUp((ctx) => ({ account } = ctx.state));
     const goOn = await fail((_ctx, wait) => wait.then(() => (account.cents -= 100)));
     await expect(run(goOn)).rejects.toMatchObject({ short: "state_invalid", saved: "no" });
     await run(() => (account.cents += 1));
     expect(stored()).toMatchObject({ account: { cents: 3_001 } });
+    expect(host.host.snapshot()[0]?.activated).toBe(2);
   });
 });

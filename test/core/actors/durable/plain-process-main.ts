@@ -8,6 +8,7 @@ import type { DurableContext } from "../../../../core/actors/durable/api.ts";
 import { World } from "./world.ts";
 
 const state = () => ({ account: { cents: 3_000 } });
+const immediate = () => new Promise((resolve) => setImmediate(resolve));
 const outside = new AsyncResource("outside any turn");
 
 function wallet(ctx: DurableContext<ReturnType<typeof state>>, account: () => { cents: number }) {
@@ -16,8 +17,11 @@ function wallet(ctx: DurableContext<ReturnType<typeof state>>, account: () => { 
     await gate.promise;
     account().cents -= 100;
   };
+  const poll = async () => {
+    for (let step = 0; step < 200; step += 1) await immediate();
+  };
   return {
-    fail: () => Promise.all([debitLater(), Promise.reject(new Error("no"))]),
+    fail: () => Promise.all([debitLater(), poll(), Promise.reject(new Error("no"))]),
     /** Its own continuations run among those of the failed turn, without waiting for them. */
     async credit() {
       gate.resolve();
@@ -29,7 +33,7 @@ function wallet(ctx: DurableContext<ReturnType<typeof state>>, account: () => { 
     async creditFirst() {
       ctx.state.account.cents += 1;
       gate.resolve();
-      await new Promise((resolve) => setImmediate(resolve));
+      await immediate();
     },
     /** Lets the failed turn go on between turns. */
     release: async () => void setImmediate(gate.resolve),
@@ -41,6 +45,16 @@ function wallet(ctx: DurableContext<ReturnType<typeof state>>, account: () => { 
         await 0;
         account.cents += 7;
       });
+    },
+    /** Writes in a bare callback, while the failed turn only waits. */
+    async creditInCallback() {
+      const { account } = ctx.state;
+      await new Promise((resolve) =>
+        setImmediate(() => {
+          account.cents += 1;
+          setImmediate(() => setImmediate(resolve));
+        }),
+      );
     },
     open: async () => account().cents,
     read: async () => ctx.state.account.cents,
@@ -63,13 +77,13 @@ const outcomes: Record<string, unknown[]> = {};
 for (const [type, create] of Object.entries(factories)) {
   const world = new World();
   const host = world.host(defineActor(type, create, { state }));
-  for (const next of ["credit", "creditFirst", "release", "releaseAndLinger"]) {
+  for (const next of ["credit", "creditFirst", "creditInCallback", "release", "releaseAndLinger"]) {
     const call = (method: string) =>
       world.until(host.call(type, next, method)).catch((error) => `saved: ${error.saved}`);
     await call("open");
     await call("fail");
     const answer = await call(next);
-    await new Promise((resolve) => setImmediate(resolve));
+    await immediate();
     outcomes[`${type}, ${next}`] = [answer, await call("read")];
   }
 }
