@@ -173,10 +173,9 @@ export class IdentityAdministration {
   }
 
   #nameLagging(): string {
-    const { mesh, credentials } = this.#sources;
-    const { current, retired } = credentials.roots;
+    const { current, retired } = this.#sources.credentials.roots;
     const newest = current.at(-1) as NodeId;
-    return nameLive(mesh, ({ trust }) => {
+    return nameLive(this.#sources, Date.now(), ({ trust }) => {
       return (
         trust !== undefined &&
         (!trust.roots.includes(newest) || trust.roots.some((root) => retired.has(root)))

@@ -167,17 +167,21 @@ export class Custody {
       return undefined;
     }
     if (!mesh.isInformed()) return "it does not know the mesh yet";
-    const names = nameLive(mesh, ({ trust }) => trust?.roots.includes(root) !== true);
+    const names = nameLive(
+      this.#options,
+      clock.wall(),
+      ({ trust }) => trust?.roots.includes(root) !== true,
+    );
     return names === "" ? undefined : `its new root is not trusted yet by ${names}`;
   }
 
   #findVictims({ retired }: RootHistory): string | undefined {
-    const { mesh, credentials, clock } = this.#options;
-    const outdated = nameOutdated(mesh);
+    const { credentials, clock } = this.#options;
+    const outdated = nameOutdated(this.#options, clock.wall());
     if (outdated !== "") {
       return `these members run a release that cannot follow a new root: ${outdated}; upgrade them`;
     }
-    const names = nameLive(mesh, (document) =>
+    const names = nameLive(this.#options, clock.wall(), (document) =>
       rootsUsedBy(document, credentials, clock.wall()).some((root) => retired.has(root)),
     );
     if (names === "") return undefined;

@@ -8,7 +8,9 @@ const [host = "", caller = ""] = process.argv.slice(2);
 const server = createServer((socket) => socket.end(`${socket.remoteAddress}\n`)).listen(0, host);
 await once(server, "listening");
 const fd = new CallerSockets().open(HOST_NAMESPACE, caller);
-const client = new Socket({ fd, ...{ manualStart: true } });
+// Node would otherwise read the socket before it is connected.
+const options = { fd, manualStart: true };
+const client = new Socket(options);
 const { port } = server.address() as AddressInfo;
 await once(client.connect({ host, port }), "connect", { signal: AbortSignal.timeout(10_000) });
 const [seen] = await once(client, "data");
