@@ -1,9 +1,18 @@
 /** Which ports of a cluster's pods refuse plaintext, according to the cluster's objects. Pure. */
 import type { PolicyDocument, PolicyObject } from "../../core/policy.ts";
 import type { WallMillis } from "../../core/types.ts";
+import { fieldsAt } from "../../policies/documents/fields.ts";
 import { keyOfObject } from "../../policies/documents/kinds.ts";
 import { checkObject } from "../policies/policy-file.ts";
-import { distinct, guardOf, ownPortsOf, podServiceOf, protectionOf } from "./node/guards.ts";
+import {
+  annotatedPortsOf,
+  distinct,
+  guardOf,
+  ownPortsOf,
+  PLAINTEXT_ANNOTATION,
+  podServiceOf,
+  protectionOf,
+} from "./node/guards.ts";
 import { portsOf, ServiceIndex } from "./node/instances.ts";
 import {
   hasFinished,
@@ -89,6 +98,53 @@ export function surveyPorts(objects: readonly Listed[]): PortRow[] {
       };
     });
   });
+}
+
+/** Names the exemptions and `allow` rules that cannot take effect. */
+export function portMistakes(objects: readonly Listed[]): string[] {
+  const index = new ServiceIndex(objects.filter(({ kind }) => kind === "Service") as Service[]);
+  const byNamespace = Map.groupBy(objects, ({ metadata }) => metadata.namespace);
+  const namespaces = objects.filter((each) => each.kind === "Namespace" && isEnrolled(each));
+  return namespaces.flatMap((namespace) => {
+    const { name } = namespace.metadata;
+    const ofKind = (kind: string) =>
+      byNamespace.get(name)?.filter((each) => each.kind === kind) ?? [];
+    const misleading = misleadingPorts(ofKind("Pod") as Pod[], index);
+    const judge = (whose: string, ports: readonly unknown[]) =>
+      [...new Set(ports)].flatMap((port) =>
+        misleading.has(port) ? `${whose} names ${misleading.get(port)}` : [],
+      );
+    const ofPolicies = ofKind("AccessPolicy").flatMap((policy) => {
+      const fields = ["spec.plaintextPorts.*", "spec.allow.*.ports.*"].flatMap((path) =>
+        fieldsAt(asDocument(policy).object, path),
+      );
+      return judge(
+        `AccessPolicy ${keyOf(policy)}`,
+        fields.map(({ value }) => value),
+      );
+    });
+    const annotation = `the annotation ${PLAINTEXT_ANNOTATION} of the namespace ${name}`;
+    const exempt = annotatedPortsOf(namespace);
+    if (exempt !== undefined) return [...ofPolicies, ...judge(annotation, exempt)];
+    return [...ofPolicies, `${annotation} is ignored; write a list of ports, such as 9090,9100`];
+  });
+}
+
+/** The ports that only Services have, and no pod, each with the advice for it. */
+function misleadingPorts(pods: readonly Pod[], index: ServiceIndex): ReadonlyMap<unknown, string> {
+  const advice = new Map<number, string>();
+  const real = new Set(pods.flatMap(ownPortsOf));
+  for (const pod of pods) {
+    for (const service of index.of(pod)) {
+      for (const { servicePort, port } of portsOf(pod, service)) {
+        const what = `port ${servicePort} of the Service ${service.metadata.name}`;
+        advice.set(servicePort, `${what}; name the container's instead, which is ${port}`);
+        real.add(port);
+      }
+    }
+  }
+  for (const port of real) advice.delete(port);
+  return advice;
 }
 
 function asDocument(item: KubernetesObject): PolicyDocument {

@@ -1,7 +1,12 @@
 /** `grapevine kubernetes ports`: lists the ports of pods that refuse plaintext. */
 import { buffer } from "node:stream/consumers";
 import { keyOf } from "../../agent/kubernetes/objects.ts";
-import { invalidPolicies, type PortRow, surveyPorts } from "../../agent/kubernetes/port-survey.ts";
+import {
+  invalidPolicies,
+  type PortRow,
+  portMistakes,
+  surveyPorts,
+} from "../../agent/kubernetes/port-survey.ts";
 import { decodeFileText } from "../../core/file-text.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { warn } from "../authority.ts";
@@ -36,7 +41,7 @@ export const command: Command = {
     const objects = readObjects(text);
     const leftOut = (key: string) =>
       `AccessPolicy ${key} is invalid and left out; its status says why, and whether a former version is in force`;
-    warn(call, invalidPolicies(objects).map(keyOf).map(leftOut));
+    warn(call, [...invalidPolicies(objects).map(keyOf).map(leftOut), ...portMistakes(objects)]);
     const all = surveyPorts(objects);
     const rows = call.values.has("unlisted") ? all.filter(isUnlisted) : all;
     return print(call, rows, () =>

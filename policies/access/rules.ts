@@ -25,7 +25,8 @@ export interface AccessRule {
 
 /** Where a call arrives. For an instance that is not a pod, both are the port of its service. */
 export interface AccessPorts {
-  readonly servicePort: number;
+  /** Of all Services that lead to the same port of the pod: a caller may choose any, or none. */
+  readonly servicePorts: readonly number[];
   readonly podPort: number;
 }
 
@@ -128,7 +129,7 @@ export function matchesRequest(
   const isDeny = action === "deny";
   if (ports !== undefined) {
     // A `deny` that names the Service's port by mistake must not be without effect.
-    const isDenied = isDeny && (at === undefined || ports.includes(at.servicePort));
+    const isDenied = isDeny && (at?.servicePorts.some((port) => ports.includes(port)) ?? true);
     if (!isDenied && !ports.includes(at?.podPort ?? 0)) return false;
   }
   if (methods !== undefined) {

@@ -10,7 +10,7 @@ export class SharedPorts {
   /** By "NAMESPACE/SERVICE/INSTANCE PORT". */
   readonly #byPort = new Map<string, readonly ServiceKey[]>();
   readonly #byService = new Map<ServiceKey, readonly ServiceKey[]>();
-  readonly #podPorts = new Map<string, number>();
+  readonly #ports = new Map<string, AccessPorts>();
 
   constructor(pods: readonly LocalPod[]) {
     for (const { instances } of pods) {
@@ -18,9 +18,9 @@ export class SharedPorts {
         const service = instance.slice(0, instance.lastIndexOf("/")) as ServiceKey;
         return Object.entries(ports).map(([port, target]) => ({ instance, service, port, target }));
       });
-      for (const { instance, port, target } of ways)
-        this.#podPorts.set(`${instance} ${port}`, target);
-      for (const sharing of Map.groupBy(ways, ({ target }) => target).values()) {
+      for (const [podPort, sharing] of Map.groupBy(ways, ({ target }) => target)) {
+        const ports = { servicePorts: sharing.map(({ port }) => Number(port)), podPort };
+        for (const { instance, port } of sharing) this.#ports.set(`${instance} ${port}`, ports);
         const services = [...new Set(sharing.map(({ service }) => service))].sort();
         for (const { instance, service, port } of services.length > 1 ? sharing : []) {
           const others = services.filter((each) => each !== service);
@@ -39,10 +39,8 @@ export class SharedPorts {
   portsOf(request: InboundRequest): AccessPorts | undefined {
     const { service, instance, port, head } = request.arrived ?? request;
     if (head.kind === "actor") return undefined;
-    return {
-      servicePort: port,
-      podPort: this.#podPorts.get(`${service}/${instance} ${port}`) ?? port,
-    };
+    const ofPod = this.#ports.get(`${service}/${instance} ${port}`);
+    return ofPod ?? { servicePorts: [port], podPort: port };
   }
 
   /** The other Services that lead to where the request goes. */

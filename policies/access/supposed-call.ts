@@ -50,7 +50,7 @@ export function judgeSupposed(
     documents.set(`${key.group} ${key.kind} ${key.namespace}/${key.name}`, document);
   }
   const { from, method, target, port } = call;
-  const ports = port === undefined ? undefined : { servicePort: port, podPort: port };
+  const ports = port === undefined ? undefined : { servicePorts: [port], podPort: port };
   const table = new AccessTable(documents.values());
   const kind = method === "" ? "tcp" : target === "" ? "actor" : "http";
   const stops = stopsOf([...documents.values()], call, registeredAs);

@@ -1,12 +1,13 @@
 /** Protections whose targets exist, but which cannot take effect on the instances that these have. */
 import type { PolicyDocument } from "../../core/policy.ts";
+import type { ServiceKey } from "../../core/types.ts";
 import type { InstanceView, MeshView } from "../../core/view.ts";
 import { isAccessPolicy } from "../access/access-table.ts";
 import { rulesOf } from "../access/rules.ts";
 import type { Condition } from "../documents/condition.ts";
 import { valueAt } from "../documents/fields.ts";
 import { targetsOf } from "../documents/targets.ts";
-import { CLUSTER_TAG } from "../network/contract.ts";
+import { CLUSTER_TAG, POD_SERVICE } from "../network/contract.ts";
 import { listed } from "../privacy/status.ts";
 import { Route } from "../routes/route.ts";
 import { backendsOf } from "./declarations.ts";
@@ -21,7 +22,7 @@ export function idleSettings(
   documents: readonly PolicyDocument[],
 ): Condition[] {
   const instances = () => instancesUnder(policy, view, documents);
-  if (isAccessPolicy(policy)) return unknownPorts(policy, instances);
+  if (isAccessPolicy(policy)) return unknownPorts(policy, instances, view);
   const closes = valueAt(policy.object, `spec.${ON_UNHEALTHY}`) === "CloseConnections";
   return policy.kind === "ServicePolicy" && closes ? unclosed(instances(), view) : [];
 }
@@ -49,17 +50,40 @@ function isPod({ tags }: InstanceView): boolean {
   return tags[CLUSTER_TAG] !== undefined;
 }
 
-function unknownPorts(policy: PolicyDocument, instancesOf: () => InstanceView[]): Condition[] {
+function unknownPorts(
+  policy: PolicyDocument,
+  instancesOf: () => InstanceView[],
+  view: MeshView,
+): Condition[] {
   const rules = rulesOf(policy).filter(({ ports }) => ports !== undefined);
   const instances = rules.length === 0 ? [] : instancesOf();
-  // A pod can be called at any port, not only at those of its Services.
-  if (instances.length === 0 || instances.some(isPod)) return [];
+  if (instances.length === 0) return [];
+  if (instances.some(isPod)) return portsOfServices(policy, instances, view);
   const offered = new Set(instances.flatMap((each) => (each.registered ?? each).ports));
   const known = [...offered].sort((one, other) => one - other).join(", ");
   return rules.flatMap(({ name, ports = [] }): Condition[] => {
     const unknown = ports.filter((port) => !offered.has(port));
     if (unknown.length === 0) return [];
     const message = `${name} names port ${unknown.join(", ")}, which matches no request; rules take registered service ports, not those on which programs listen, and these are ${known}`;
+    return [{ type: "Effective", status: "False", reason: "PortNotFound", message }];
+  });
+}
+
+/** A pod can be called at any port, so the only sure mistake is to allow that of its Service instead. */
+function portsOfServices(
+  policy: PolicyDocument,
+  instances: readonly InstanceView[],
+  { services }: MeshView,
+): Condition[] {
+  const atPods = services.get(`${policy.namespace}/${POD_SERVICE}` as ServiceKey)?.instances ?? [];
+  if (atPods.length === 0 || !instances.every(isPod)) return [];
+  const guarded = new Set(atPods.flatMap(({ ports }) => ports));
+  const listed = new Set(instances.flatMap(({ ports }) => ports));
+  return rulesOf(policy).flatMap(({ action, name, ports = [] }): Condition[] => {
+    const mistaken = ports.filter((port) => listed.has(port) && !guarded.has(port));
+    if (action !== "allow" || mistaken.length === 0) return [];
+    const known = [...guarded].sort((one, other) => one - other).join(", ");
+    const message = `${name} names port ${mistaken.join(", ")} of a Service, but must name the container's; the guarded ones are ${known}`;
     return [{ type: "Effective", status: "False", reason: "PortNotFound", message }];
   });
 }

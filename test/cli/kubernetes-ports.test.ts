@@ -65,6 +65,25 @@ it("calls no port closed that an invalid policy or the node's network leaves ope
   });
 });
 
+it.each([
+  [{ plaintextPorts: [80] }, "", /shop\/orders names port 80 of the Service web; .* 8080\n/],
+  [{ allow: [{ ports: [80] }] }, "", /shop\/orders names port 80 of the Service web/],
+  [{}, "80", /annotation .* names port 80 of the Service web/],
+  [{}, "9100-9200", /annotation .* of the namespace shop is ignored/],
+  [{ plaintextPorts: [8080], deny: [{ ports: [80] }] }, "9100", /^$/],
+])("warns of ports without effect in %j and the annotation %j", (policy, exempt, expected) => {
+  const service = serviceOf("web", { app: "web" });
+  const ports = [{ port: 80, targetPort: 8080 }];
+  const annotations = { "grapevine.dev/plaintext-ports": exempt };
+  const items = [
+    { kind: "Namespace", metadata: { ...labelled("shop").metadata, annotations } },
+    { kind: "Pod", ...podOf("web-1", "web", { app: "web" }), spec: {} },
+    { kind: "Service", ...service, spec: { ...service.spec, ports } },
+    accessPolicy(policy).object,
+  ];
+  expect(run(JSON.stringify({ items })).stderr).toMatch(expected);
+});
+
 it("says what to pipe in", () => {
   expect(run("kind: List")).toMatchObject({
     status: 2,

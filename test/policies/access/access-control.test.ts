@@ -90,6 +90,17 @@ describe("Services that lead to one port of a pod", () => {
     expect(admitted(policies, "grapevine-pods", 9100)).toEqual(["ops"]);
   });
 
+  it.each([{ targetRefs: [{ name: "orders" }] }, {}])(
+    "are no way around a denied port of a Service, nor is the pod's address: %j",
+    (targets) => {
+      const rules = { allow: [{ from: ["*"] }], deny: [{ from: ["shop/job"], ports: [80] }] };
+      const policies = [accessPolicy({ ...targets, ...rules })];
+      expect(admitted(policies, "v1", 81)).toEqual(["web", "ops"]);
+      expect(admitted(policies, "grapevine-pods", 8080)).toEqual(["web", "ops"]);
+      expect(admitted(policies, "v1", 90)).toHaveLength(3);
+    },
+  );
+
   it("admit by the pod's port, and deny by that or the Service's", () => {
     const counts = (spec: object) =>
       [81, 90].map((port) => admitted([accessPolicy(spec)], "v1", port).length);

@@ -106,7 +106,7 @@ function withoutQuotes(key: string, value: unknown): unknown {
 
 function verdicts(documents: Documents): unknown {
   const rules = new AccessTable(documents).find(ORDERS)?.enforced;
-  const ports = () => ({ servicePort: 80, podPort: 80 });
+  const ports = () => ({ servicePorts: [80], podPort: 80 });
   const verdict = rules?.judge("shop/web", { kind: "http", method: "GET", path: "/a" }, ports);
   return [verdict?.isAdmitted ?? "open", plaintextPortsOf(documents, "shop", [ORDERS])];
 }

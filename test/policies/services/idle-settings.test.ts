@@ -45,6 +45,17 @@ it.each([
 });
 
 it.each([
+  [{ allow: [{ ports: [80] }] }, /^PortNotFound: .*allow 1 .*port 80 .*container.* 8080$/],
+  [{ allow: [{ ports: [8080] }] }, /^$/],
+  [{ allow: [{ from: ["*"] }], deny: [{ ports: [80] }] }, /^$/],
+])("tells the port of a Service from that of its pods in %j", (spec, expected) => {
+  const tags = { [CLUSTER_TAG]: "a" };
+  const atPod = instanceView("grapevine-pods", "on-new", "new", { ports: [8080], tags });
+  const instances = [web("new", { tags }), atPod];
+  expect(problemsOf("AccessPolicy", { targetRefs, ...spec }, instances)).toMatch(expected);
+});
+
+it.each([
   ["a check", web("new", { hasCheck: true }), /^$/],
   ["no check", web("new"), /^NoHealthCheck: .*default\/web\/on-new$/],
   ["a pod's readiness", web("new", { tags: { [CLUSTER_TAG]: "a" } }), /^$/],
