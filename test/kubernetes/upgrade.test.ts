@@ -148,7 +148,7 @@ function expectOpen(...expected: readonly number[]): Promise<void> {
 /** Expects no refused call to get in, and no other to fail unannounced. Gives the failures that came after the change. */
 async function duringCalls(title: string, change: () => Promise<unknown>): Promise<string[]> {
   const start = async (flow: Flow, index: number) => {
-    // The guard drops packets. A short wait leaves no gap in which it could be lifted unnoticed.
+    // The release's guard drops packets. A short wait leaves no gap in which it could be lifted unnoticed.
     const options = { file: `/tmp/tally-${index}`, timeoutMs: flow.isRefused ? 1_000 : 30_000 };
     const pauseMs = flow.isRefused ? 100 : 50;
     return { flow, finish: await startCalls(east, flow.from, flow.url, pauseMs, options) };
