@@ -173,9 +173,10 @@ export class IdentityAdministration {
   }
 
   #nameLagging(): string {
-    const { current, retired } = this.#sources.credentials.roots;
+    const { mesh, credentials } = this.#sources;
+    const { current, retired } = credentials.roots;
     const newest = current.at(-1) as NodeId;
-    return nameLive(this.#sources, Date.now(), ({ trust }) => {
+    return nameLive(mesh, ({ trust }) => {
       return (
         trust !== undefined &&
         (!trust.roots.includes(newest) || trust.roots.some((root) => retired.has(root)))

@@ -16,7 +16,6 @@ import {
 import type { NodeId, WallMillis } from "../../core/types.ts";
 import { isLive, type KnownMesh } from "../../membership/trust/contract.ts";
 import type { Credentials } from "../../membership/trust/credentials.ts";
-import { isRevoked } from "../../membership/trust/fleet.ts";
 import { closest } from "../registrations/closest.ts";
 
 type Mesh = Pick<KnownMesh, "members" | "documentOf">;
@@ -106,10 +105,13 @@ export function countRevocations(entries: readonly RevokedCertificate[]): number
 export function findOlderAgents(mesh: Mesh, credentials: Credentials, wall: number): string[] {
   const { revocations, roots } = credentials;
   if (revocations.all().length === 0) return [];
+  const isRevoked = (member: NodeId) => {
+    const certificate = readKeptCertificate(mesh.documentOf(member)?.certificate);
+    return certificate !== undefined && isRevokedAt(certificate, revocations, wall, roots.current);
+  };
   const older = [...mesh.members().values()].filter((member) => {
     const document = isLive(member) ? mesh.documentOf(member.id) : undefined;
-    if (document === undefined || document.trust?.mergesRevocations) return false;
-    return !isRevoked(document, credentials, wall);
+    return document !== undefined && !document.trust?.mergesRevocations && !isRevoked(member.id);
   });
   if (older.length === 0) return [];
   const newest = new Map(revocations.newest().map((list) => [list.authority, list.entries]));

@@ -167,21 +167,17 @@ export class Custody {
       return undefined;
     }
     if (!mesh.isInformed()) return "it does not know the mesh yet";
-    const names = nameLive(
-      this.#options,
-      clock.wall(),
-      ({ trust }) => trust?.roots.includes(root) !== true,
-    );
+    const names = nameLive(mesh, ({ trust }) => trust?.roots.includes(root) !== true);
     return names === "" ? undefined : `its new root is not trusted yet by ${names}`;
   }
 
   #findVictims({ retired }: RootHistory): string | undefined {
-    const { credentials, clock } = this.#options;
-    const outdated = nameOutdated(this.#options, clock.wall());
+    const { mesh, credentials, clock } = this.#options;
+    const outdated = nameOutdated(mesh);
     if (outdated !== "") {
       return `these members run a release that cannot follow a new root: ${outdated}; upgrade them`;
     }
-    const names = nameLive(this.#options, clock.wall(), (document) =>
+    const names = nameLive(mesh, (document) =>
       rootsUsedBy(document, credentials, clock.wall()).some((root) => retired.has(root)),
     );
     if (names === "") return undefined;

@@ -1,5 +1,5 @@
 /** What the documents of the members say about their certificates and roots. */
-import { isNewer, isRevokedAt, readKeptCertificate, rootOf } from "../../core/trust/certificate.ts";
+import { isNewer, readKeptCertificate, rootOf } from "../../core/trust/certificate.ts";
 import { type IssuerCertificate, readIssuer } from "../../core/trust/issuer.ts";
 import type { NodeId, WallMillis } from "../../core/types.ts";
 import type { OwnerDocument } from "../directory/document.ts";
@@ -34,43 +34,20 @@ export function issuersOf(
   return issuers;
 }
 
-export interface Fleet {
-  readonly mesh: KnownMesh;
-  readonly credentials: Credentials;
-}
-
-export function isRevoked(
-  document: OwnerDocument,
-  credentials: Credentials,
-  wall: number,
-): boolean {
-  const { revocations, roots } = credentials;
-  const certificate = readKeptCertificate(document.certificate);
-  return certificate !== undefined && isRevokedAt(certificate, revocations, wall, roots.current);
-}
-
-/**
- * The names of the live members whose document meets the condition, as text; "" if there are none.
- * A revoked member is left out, because it must not be able to hold anything up.
- */
-export function nameLive(
-  { mesh, credentials }: Fleet,
-  wall: number,
-  isMeant: (document: OwnerDocument) => boolean,
-): string {
+/** The names of the live members whose document meets the condition, as text; "" if there are none. */
+export function nameLive(mesh: KnownMesh, isMeant: (document: OwnerDocument) => boolean): string {
   const names: string[] = [];
   for (const member of mesh.members().values()) {
     const document = isLive(member) ? mesh.documentOf(member.id) : undefined;
-    if (document === undefined || !isMeant(document)) continue;
-    if (!isRevoked(document, credentials, wall)) names.push(document.name);
+    if (document !== undefined && isMeant(document)) names.push(document.name);
   }
   const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : "";
   return names.sort().slice(0, NAMED_MAX).join(", ") + more;
 }
 
 /** The live members that know neither issuers nor lists of roots. */
-export function nameOutdated(fleet: Fleet, wall: number): string {
-  return nameLive(fleet, wall, ({ trust }) => trust === undefined);
+export function nameOutdated(mesh: KnownMesh): string {
+  return nameLive(mesh, ({ trust }) => trust === undefined);
 }
 
 /** The roots on which a member depends. A certificate as an issuer counts only while it is valid. */

@@ -142,10 +142,10 @@ export class Issuer {
 
   /** A host that has a certificate of an issuer is no worse off with the next one. */
   #findObstacle({ renews }: Attestation): Refusal | undefined {
-    const { mesh, clock } = this.#options;
+    const { mesh } = this.#options;
     if (renews?.delegation !== undefined) return undefined;
     if (!mesh.isInformed()) return { code: "busy", reason: "it is starting" };
-    const outdated = nameOutdated(this.#options, clock.wall());
+    const outdated = nameOutdated(mesh);
     if (outdated === "") return undefined;
     const reason = `these members run a release that would refuse the certificate: ${outdated}; upgrade them`;
     return { code: "busy", reason };

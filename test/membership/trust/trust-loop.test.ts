@@ -41,14 +41,6 @@ describe("an issuer", () => {
     expect(mesh.enrol("web-2", mesh.invite())).toBe("enrolled");
   });
 
-  it("waits for no member that is revoked, although others may still hear from it", () => {
-    mesh.certified("issuer", {});
-    const old = mesh.certified("old");
-    old.isOutdated = true;
-    mesh.revoke(old.credentials.own?.serial as string);
-    expect(mesh.enrol("web-2", mesh.invite())).toBe("enrolled");
-  });
-
   it("gives no certificate that it could not record, and repeats one whose answer was lost", () => {
     let problem: string | undefined = "the disk is full";
     const { signer } = mesh.certified("issuer", {}, { save: () => problem });
