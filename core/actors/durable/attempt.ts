@@ -7,7 +7,7 @@ import type { Timer } from "../../seams.ts";
 import type { Millis } from "../../types.ts";
 import type { ActivationOwner, Serving, TurnScope } from "../activation.ts";
 import type { ActorCall } from "../call.ts";
-import { decodeCopy, encodeValue } from "../values.ts";
+import { decodeCopy, encodeValue, isSameEncoding } from "../values.ts";
 import { type Interfered, Interference } from "./interference.ts";
 import { isCheckDue } from "./limits.ts";
 
@@ -130,8 +130,7 @@ export class Attempt implements Serving {
   /** Reports a change to the remains. Returns whether there is still something to report. */
   checkRemains(): boolean {
     if (this.#isReported) return false;
-    const [before, now] = [this.#remainsBytes, bytesOf(this.#remains)];
-    const isSame = before && now ? Buffer.compare(before, now) === 0 : before === now;
+    const isSame = isSameEncoding(this.#remainsBytes, bytesOf(this.#remains));
     if (!isSame) this.refuse("changed its state");
     return isSame;
   }

@@ -13,7 +13,7 @@ import type {
   Token,
 } from "../store/contract.ts";
 import { NO_EFFECTS } from "../store/contract.ts";
-import { decodeCopy, encodeValue, isPlainObject } from "../values.ts";
+import { decodeCopy, encodeValue, isPlainObject, isSameEncoding } from "../values.ts";
 import type { Durability } from "./api.ts";
 import type { Attempts } from "./attempt.ts";
 import { isCheckDue, STATE_BYTES_MAX, TURN_BYTES_MAX, TURN_EFFECTS_MAX } from "./limits.ts";
@@ -172,7 +172,7 @@ export class Transaction {
   isTouched(): boolean {
     if (this.#effects.length > this.#keptEffects) return true;
     try {
-      return !isSame(this.#encode(this.state.value), this.#keptBytes);
+      return !isSameEncoding(this.#encode(this.state.value), this.#keptBytes);
     } catch {
       return true;
     }
@@ -227,7 +227,7 @@ export class Transaction {
       effects.entries.some(({ value }) => value !== null) ||
       effects.sent.some(({ name }) => name !== null);
     const blank = effects.clears ? this.#initialBytes() : this.#isBlank ? this.#storedBytes : null;
-    const isBlank = blank !== null && !holdsData && isSame(this.#keptBytes, blank);
+    const isBlank = blank !== null && !holdsData && isSameEncoding(this.#keptBytes, blank);
     const state = isBlank ? null : this.#keptBytes;
     const { version } = this.#durability;
     return { type, key, previous: this.token, token, version, state, ...effects };
@@ -249,7 +249,7 @@ export class Transaction {
   #keepState(): void {
     let bytes = this.#encode(this.state.value);
     if (this.#normalize()) bytes = this.#encode(this.state.value);
-    if (!isSame(bytes, this.#keptBytes)) this.#keptBytes = new Uint8Array(bytes);
+    if (!isSameEncoding(bytes, this.#keptBytes)) this.#keptBytes = new Uint8Array(bytes);
   }
 
   /** Does to the state what a reload would. Returns whether that has changed it. */
@@ -313,10 +313,6 @@ export class Transaction {
     const what = `the state of ${this.actor.type}/${this.actor.key} cannot be saved: ${problem}`;
     throw new GrapevineError("state_invalid", what, { saved: "no" });
   }
-}
-
-function isSame(one: Uint8Array, other: Uint8Array): boolean {
-  return one.length === other.length && Buffer.compare(one, other) === 0;
 }
 
 /** Keeps only the last change to each entry and reminder. */

@@ -3,6 +3,7 @@
  * of code. It learns of stretches from the observation of promises, which shows no bare callbacks.
  */
 import type { ActivationOwner, TurnScope } from "../activation.ts";
+import { isSameEncoding } from "../values.ts";
 import { isCheckDue } from "./limits.ts";
 
 export interface Guarded {
@@ -55,7 +56,7 @@ export class WriteGuard {
   /** A continuation of a turn that has succeeded begins. */
   onLeftoverResumed(): void {
     const trusted = this.trustedBytes;
-    this.#isTrusting = trusted !== undefined && isSame(trusted, this.#encode());
+    this.#isTrusting = trusted !== undefined && isSameEncoding(trusted, this.#encode());
   }
 
   /** Code that does not belong to a failed turn uses a promise or its context. */
@@ -85,7 +86,7 @@ export class WriteGuard {
     }
     checkpoint.comparisons += 1;
     if (checkpoint.comparisons > COMPARISONS_MAX && !this.#isAffordable()) return undefined;
-    if (isSame(checkpoint.bytes, this.#encode())) return undefined;
+    if (isSameEncoding(checkpoint.bytes, this.#encode())) return undefined;
     this.#checkpoint = undefined;
     return checkpoint.bytes;
   }
@@ -112,8 +113,4 @@ export class WriteGuard {
     this.#encodedBytes = bytes?.length ?? 0;
     return bytes;
   }
-}
-
-function isSame(bytes: Uint8Array, other: Uint8Array | undefined): boolean {
-  return other !== undefined && Buffer.compare(bytes, other) === 0;
 }
