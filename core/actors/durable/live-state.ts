@@ -51,8 +51,12 @@ export class LiveState implements Backing, SharedState {
 
   /** The state as plain data, for the runtime. */
   get value(): unknown {
-    this.#synchronize();
+    if (this.hasFacades) this.#synchronize();
     return this.#value;
+  }
+
+  get hasFacades(): boolean {
+    return this.#facades.length > 0;
   }
 
   /** `ctx.state`. */

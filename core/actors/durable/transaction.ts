@@ -16,6 +16,7 @@ import { NO_EFFECTS } from "../store/contract.ts";
 import { decodeCopy, encodeValue, isPlainObject, isSameEncoding } from "../values.ts";
 import type { Durability } from "./api.ts";
 import type { Attempts } from "./attempt.ts";
+import { FlatState } from "./flat-state.ts";
 import { isCheckDue, STATE_BYTES_MAX, TURN_BYTES_MAX, TURN_EFFECTS_MAX } from "./limits.ts";
 import { habitsOf, LiveState } from "./live-state.ts";
 import { isConstant, stateOf } from "./loaded-state.ts";
@@ -54,6 +55,8 @@ export class Transaction {
   /** The state at the last commit, and after the last turn that succeeded. */
   #storedBytes: Uint8Array;
   #keptBytes: Uint8Array;
+  /** Stands for the kept bytes, if the state is flat. */
+  #flat: FlatState | undefined;
   /** The store has no state for the actor. */
   #isBlank: boolean;
   #effects: Effect[] = [];
@@ -113,7 +116,9 @@ export class Transaction {
 
   /** Begins a turn. `mayHaveChanged`: other code has had the chance to run since the last one. */
   open(label: string, mayHaveChanged: boolean): void {
-    if (mayHaveChanged && this.#isCheckDue()) this.#settleChangesBetweenTurns();
+    if (mayHaveChanged && !this.#flat?.matches(this.state.value) && this.#isCheckDue()) {
+      this.#settleChangesBetweenTurns();
+    }
     this.state.onTurn();
     this.attempts.begin(label);
   }
@@ -194,6 +199,7 @@ export class Transaction {
     this.#effects.length = this.#keptEffects;
     this.#callbacks.length = this.#keptCallbacks;
     this.#effectBytes = this.#keptEffectBytes;
+    this.#flat = undefined;
     this.attempts.fail(this.state.rollBack(this.#keptBytes, () => this.isTouched()));
   }
 
@@ -247,8 +253,14 @@ export class Transaction {
 
   /** Throws if the state cannot be saved. */
   #keepState(): void {
-    let bytes = this.#encode(this.state.value);
-    if (this.#normalize()) bytes = this.#encode(this.state.value);
+    const state = this.state.value;
+    let bytes = this.#encode(state);
+    if (!this.#flat?.follow(state)) {
+      this.#flat = undefined;
+      if (this.#normalize()) bytes = this.#encode(this.state.value);
+      // Reading the state hides what was deleted through a facade, which the next check must see.
+      if (!this.state.hasFacades) this.#flat = FlatState.of(this.state.value);
+    }
     if (!isSameEncoding(bytes, this.#keptBytes)) this.#keptBytes = new Uint8Array(bytes);
   }
 
