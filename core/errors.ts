@@ -2,7 +2,7 @@
  * All errors of requests and calls, and the class that represents them. An error tells a caller
  * what it needs to decide on a retry: whether the call may have run, whether a retry can help, and
  * whether the remote side was overloaded. The same code identifies it in programs
- * (ERR_GRAPEVINE_…), on the wire, in decision records and in metrics. docs/errors.md explains each
+ * (ERR_GRAPEVINE_…), on the wire, in decision records and in metrics. docs/reference/errors.md explains each
  * code.
  */
 

@@ -1,5 +1,5 @@
 /**
- * The limits of the mesh, each with the reason for its value. docs/limits.md describes what happens
+ * The limits of the mesh, each with the reason for its value. docs/reference/limits.md describes what happens
  * when one is reached.
  */
 

@@ -215,7 +215,8 @@ export function matchRoute(
       ROUTES.map((route) => route.path),
     );
     throw new ApiError("not_found", `${pathname.slice(0, 200)} does not exist`, {
-      remedy: meant === undefined ? "docs/api.md lists the paths" : `did you mean ${meant}?`,
+      remedy:
+        meant === undefined ? "docs/reference/api.md lists the paths" : `did you mean ${meant}?`,
     });
   }
   throw new ApiError("usage", `${pathname} does not support ${method}`, {

@@ -1,6 +1,6 @@
 /**
  * The local API: HTTP/1.1 with JSON, and WebSockets, over the agent's Unix socket. It serves the
- * command line and programs in any language (docs/api.md). Anyone who can open the socket can
+ * command line and programs in any language (docs/reference/api.md). Anyone who can open the socket can
  * administer the agent, so the mode of the file is the only access control.
  */
 

@@ -45,7 +45,7 @@ export const OTHER_VARIABLES: Readonly<Record<string, OtherVariable>> = {
   },
   GRAPEVINE_STORE: {
     summary:
-      "where programs and `grapevine store` find the [store](actors.md#stores) of durable actors",
+      "where programs and `grapevine store` find the [store](../guides/actors.md#stores) of durable actors",
     type: "path or postgres:// URL",
     fallback: "./actors.db",
     example: "postgres://db.mesh/shop",

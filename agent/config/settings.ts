@@ -1,7 +1,7 @@
 /**
  * The one table of an agent's settings: for each, its key in the YAML file,
  * its flag, how its text is read and what it means. The flags of `grapevine agent`, the GRAPEVINE_*
- * variables, the file, the help, docs/configuration.md and the JSON Schema for editors are all derived
+ * variables, the file, the help, docs/reference/configuration.md and the JSON Schema for editors are all derived
  * from it, so that they cannot disagree.
  */
 import {
@@ -193,7 +193,7 @@ export const SETTINGS = {
     summary: "cluster domain with which services also have the names that Kubernetes gives them",
     details:
       "`web`, `web.shop` and `web.shop.svc.DOMAIN` then lead to the mesh if it has that service. " +
-      "See [applications.md](applications.md#kubernetes-names).",
+      "See [applications.md](../guides/applications.md#kubernetes-names).",
     example: "cluster.local",
     fallback: "off",
   }),
@@ -299,7 +299,7 @@ export const SETTINGS = {
   requirements: setting("require", FILE_PATH, {
     placeholder: "FILE",
     summary: "file of requirements whose violations become findings",
-    details: "See [audit.md](audit.md#requirements).",
+    details: "See [audit.md](../guides/audit.md#requirements).",
     example: "/etc/grapevine/requirements.yaml",
     isReloadable: true,
   }),

@@ -22,7 +22,7 @@ export const command: Command = {
 
 function list(types: readonly ActorTypeShape[], style: Terminal["style"]): string {
   if (types.length === 0) {
-    return "no actors; host some with connect({ actors: [...] }), see docs/actors.md\n";
+    return "no actors; host some with connect({ actors: [...] }), see docs/guides/actors.md\n";
   }
   const rows = types.flatMap(({ type, hosts }) => hosts.map((host) => ({ type, ...host })));
   return formatTable(

@@ -1,6 +1,6 @@
 /**
  * The failure detector and member table of one node: K-observer SWIM with Lifeguard (see
- * docs/membership.md). This facade routes inputs to the components that decide: `ledger` what to
+ * docs/internals/membership.md). This facade routes inputs to the components that decide: `ledger` what to
  * believe, `probe` who answers, `verdicts` whom to accuse, `connections` whom to dial,
  * `member-sync` how tables are compared.
  *

@@ -1,4 +1,4 @@
-/** Renders docs/configuration.md from the definitions that the agent uses to read its configuration. */
+/** Renders docs/reference/configuration.md from the definitions that the agent uses to read its configuration. */
 import { OTHER_VARIABLES } from "../../agent/config/other-variables.ts";
 import { SETTING_KEYS, SETTINGS, type Setting, variableOf } from "../../agent/config/settings.ts";
 import { CHECK_PROPERTIES } from "../../agent/registrations/check-schema.ts";

@@ -40,7 +40,7 @@ export type Handlers = {
 };
 
 export interface Checker {
-  /** As in docs/simulator.md, such as "S-M1". */
+  /** As in docs/internals/simulator.md, such as "S-M1". */
   readonly name: string;
   readonly statement: string;
   /**

@@ -1,4 +1,4 @@
-/** A captured container in which the snippets of docs/applications.md call their services by name. */
+/** A captured container in which the snippets of docs/guides/applications.md call their services by name. */
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";

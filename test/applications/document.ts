@@ -1,8 +1,8 @@
-/** Reads docs/applications.md: the snippet of each client, and the ways in which it works. */
+/** Reads docs/guides/applications.md: the snippet of each client, and the ways in which it works. */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
-const DOCUMENT = fileURLToPath(new URL("../../docs/applications.md", import.meta.url));
+const DOCUMENT = fileURLToPath(new URL("../../docs/guides/applications.md", import.meta.url));
 
 export const WAYS = ["name", "proxy variable", "grapevine run", "forward"] as const;
 export type Way = (typeof WAYS)[number];

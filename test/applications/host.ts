@@ -1,5 +1,5 @@
 /**
- * A host that calls services on another agent in every way described in docs/applications.md. Names
+ * A host that calls services on another agent in every way described in docs/guides/applications.md. Names
  * are set up with the real command. All other ways run without name resolution, to test them in
  * isolation.
  */

@@ -1,5 +1,5 @@
 /**
- * Runs every snippet of docs/applications.md in every way and compares the results with the table
+ * Runs every snippet of docs/guides/applications.md in every way and compares the results with the table
  * there. Requires Linux, root and the languages; missing ones are reported and skipped. Python
  * packages are installed in a temporary directory. Arguments: the clients to run, as named in the
  * table; default all.

@@ -1,4 +1,4 @@
-<!-- The libraries of the grpc-java snippet in docs/applications.md. -->
+<!-- The libraries of the grpc-java snippet in docs/guides/applications.md. -->
 <project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.grapevine</groupId>

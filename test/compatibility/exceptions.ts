@@ -3,7 +3,7 @@
  * each is real, and fails once one has gone, so that it is removed here.
  */
 
-/** Deliberate. docs/upgrading.md says what to do about each. */
+/** Deliberate. docs/guides/upgrading.md says what to do about each. */
 export const EXCEPTIONS = {
   "link protocol 1 is retired": "agents older than bb759c6a are upgraded all at once",
   "createNode rejects while no seed answers": "starting alone lost writes; see mayStartAlone",

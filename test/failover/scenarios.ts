@@ -1,4 +1,4 @@
-/** The faults in the table of docs/actors.md. Each returns the node through which accounts are read. */
+/** The faults in the table of docs/guides/actors.md. Each returns the node through which accounts are read. */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ActorReferences } from "../../index.ts";

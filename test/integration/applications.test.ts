@@ -1,5 +1,5 @@
 /**
- * The snippets of docs/applications.md that need nothing but what is installed for the tests, in
+ * The snippets of docs/guides/applications.md that need nothing but what is installed for the tests, in
  * every way that the document promises. `npm run applications` runs the others, too.
  */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";

@@ -1,4 +1,4 @@
-/** Applies the files in docs/policy.md and verifies what the text says about them. */
+/** Applies the files in docs/guides/policy.md and verifies what the text says about them. */
 import { readFileSync, writeFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { EXAMPLE_CERT, EXAMPLE_KEY } from "./example-certificate.ts";
 import { type AgentProcess, eventually, Fleet, freePort, get } from "./fleet.ts";
 
 const document = readFileSync(
-  fileURLToPath(new URL("../../docs/policy.md", import.meta.url)),
+  fileURLToPath(new URL("../../docs/guides/policy.md", import.meta.url)),
   "utf8",
 );
 const fleet = new Fleet();

@@ -1,4 +1,4 @@
-/** The commands of docs/kubernetes.md, and then the rest of the shop. The tests build on each other. */
+/** The commands of docs/guides/kubernetes.md, and then the rest of the shop. The tests build on each other. */
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -20,7 +20,7 @@ const SHOP = "examples/bookstore";
 const SHOPPER = "bookstore/shopper";
 const PYTHON = "/usr/bin/python3";
 const work = lab.file("guide");
-const GUIDE = readFileSync("docs/kubernetes.md", "utf8");
+const GUIDE = readFileSync("docs/guides/kubernetes.md", "utf8");
 const blocks = [...GUIDE.matchAll(/^```sh\n(.*?)^```/gms)].map(([, text]) => text ?? "");
 const used = new Set<string>();
 let installedAtMs = 0;
@@ -180,7 +180,7 @@ describe.skipIf(HAS_NO_LAB || isMissing("go", "python3"))("the guide", () => {
     await pages(60);
     const capture =
       "kubectl -n grapevine-system exec ds/grapevine-agent -- grapevine sim capture >mesh.yaml";
-    expect(readFileSync("docs/rehearsal.md", "utf8")).toContain(capture);
+    expect(readFileSync("docs/guides/rehearsal.md", "utf8")).toContain(capture);
     const rehearse = "bin/grapevine sim try mesh.yaml 'kill h1' --for 10s --seeds 1 --json";
     // The agents still remember the requests of other test files.
     const last = `--last ${Math.ceil((Date.now() - installedAtMs) / 1_000)}s`;

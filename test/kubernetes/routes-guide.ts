@@ -1,4 +1,4 @@
-/** Runs the commands of docs/kubernetes-routes.md. */
+/** Runs the commands of docs/guides/kubernetes-routes.md. */
 import { mkdirSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { ADDRESSES, type Cluster } from "./lab.ts";
@@ -13,7 +13,7 @@ export function followGuide(
   heading: string,
   variables: Readonly<Record<string, string>> = {},
 ): Promise<string> {
-  const guide = readFileSync("docs/kubernetes-routes.md", "utf8");
+  const guide = readFileSync("docs/guides/kubernetes-routes.md", "utf8");
   const section = guide.split(/^#+ /m).find((text) => text.startsWith(`${heading}\n`));
   const [, commands] = /^```sh\n(.*?)^```/ms.exec(section ?? "") ?? [];
   if (commands === undefined) throw new Error(`the guide has no commands under "${heading}"`);

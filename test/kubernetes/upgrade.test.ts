@@ -1,4 +1,4 @@
-/** From the chart and image of a release to this version and back, as docs/upgrading.md says, while clients call. */
+/** From the chart and image of a release to this version and back, as docs/guides/upgrading.md says, while clients call. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -189,9 +189,10 @@ async function expectSound(tag: string): Promise<void> {
 
 /** Runs the line of the guide that has these words. */
 function follow(words: string): Promise<string> {
-  const lines = readFileSync("docs/upgrading.md", "utf8").match(/(?<=^\$ ).*/gm);
+  const lines = readFileSync("docs/guides/upgrading.md", "utf8").match(/(?<=^\$ ).*/gm);
   const line = lines?.find((each) => each.includes(words));
-  if (line === undefined) throw new Error(`docs/upgrading.md has no command with "${words}"`);
+  if (line === undefined)
+    throw new Error(`docs/guides/upgrading.md has no command with "${words}"`);
   return runAsReader(lab, "lab", `grapevine() { ${GRAPEVINE.join(" ")} "$@"; }; ${line}`);
 }
 

@@ -11,6 +11,6 @@ it("ships a manual whose links work, and names source files instead of linking t
   stageManual(folder);
   expect(brokenLinks(folder)).toEqual([]);
   const read = (page: string) => readFileSync(join(folder, page), "utf8");
-  expect(read("README.md")).toContain("](docs/operations.md)");
-  expect(read("docs/features.md")).toContain("`test/system/npm-package.test.ts`");
+  expect(read("README.md")).toContain("](docs/README.md)");
+  expect(read("docs/README.md")).toContain("`examples/bookstore/README.md`");
 });

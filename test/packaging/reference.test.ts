@@ -10,9 +10,9 @@ import { configurationSchema } from "../../packaging/reference/json-schema.ts";
 
 const settings = SETTING_KEYS.map((key): [string, Setting<unknown>] => [key, SETTINGS[key]]);
 
-describe("docs/configuration.md", () => {
+describe("docs/reference/configuration.md", () => {
   it("is up to date; if not, run `npm run reference`", () => {
-    const document = new URL("../../docs/configuration.md", import.meta.url);
+    const document = new URL("../../docs/reference/configuration.md", import.meta.url);
     expect(readFileSync(document, "utf8")).toBe(configurationDocument());
   });
 

@@ -1,4 +1,4 @@
-/** `sim try`, `sim check` and `sim sweep`, with the commands of docs/rehearsal.md. */
+/** `sim try`, `sim check` and `sim sweep`, with the commands of docs/guides/rehearsal.md. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,4 @@
-/** Actors over HTTP on real agents, with the examples of docs/actors.md. */
+/** Actors over HTTP on real agents, with the examples of docs/guides/actors.md. */
 
 import { execFile } from "node:child_process";
 import { once } from "node:events";
@@ -20,7 +20,7 @@ import { type AgentProcess, eventually, Fleet, freePort, request } from "../inte
 import { Hosts } from "./hosts.ts";
 
 const pathOf = (file: string) => fileURLToPath(new URL(`../../${file}`, import.meta.url));
-const GUIDE = readFileSync(pathOf("docs/actors.md"), "utf8").split("\n## HTTP\n")[1] ?? "";
+const GUIDE = readFileSync(pathOf("docs/guides/actors.md"), "utf8").split("\n## HTTP\n")[1] ?? "";
 const blockOf = (language: string) => GUIDE.split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
 
 async function stockOfGuide({ directory }: Fleet): Promise<AnyActorDefinition> {

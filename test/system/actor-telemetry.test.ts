@@ -159,7 +159,10 @@ it("measures calls and commits, and names stuck keys, late messages and a failin
   renameSync(store, `${store}.moved`);
   await expect.poll(found, PATIENT).toContain("actor_store default/actor--cart");
   expect(await metric('store_up{,host="b-1"}')).toBe(0);
-  const guide = readFileSync(new URL("../../docs/observability.md", import.meta.url), "utf8");
+  const guide = readFileSync(
+    new URL("../../docs/guides/observability.md", import.meta.url),
+    "utf8",
+  );
   const [, documented = ""] = /rate\((grapevine_actor_\w+)/.exec(guide) ?? [];
   expect(await (await fetch(`http://${b.admin}/metrics`)).text()).toContain(`${documented}{`);
 }, 120_000);

@@ -1,4 +1,4 @@
-/** Runs the commands of docs/audit.md against real agents, and tampers with a log. */
+/** Runs the commands of docs/guides/audit.md against real agents, and tampers with a log. */
 import { execFileSync } from "node:child_process";
 import { cpSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** The quick snippets of docs/applications.md in a captured container. `npm run applications` runs all. */
+/** The quick snippets of docs/guides/applications.md in a captured container. `npm run applications` runs all. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { ApplicationContainer } from "../applications/container.ts";
 import { readClients } from "../applications/document.ts";

@@ -32,7 +32,7 @@ const TLS = `tls: { mode: ServerOnly, validation: { hostname: outside.example,
   caCertificateRefs: [{ group: "", kind: ConfigMap, name: authority }] } }`;
 const THROUGH_AGENT = "from 10.200.0.9";
 const [WAIT = ""] =
-  /until grep .*?done/.exec(readFileSync(`${ROOT}/docs/containers.md`, "utf8")) ?? [];
+  /until grep .*?done/.exec(readFileSync(`${ROOT}/docs/guides/containers.md`, "utf8")) ?? [];
 const SETUPS = [
   { engine: "docker", threads: 0 },
   { engine: "podman", threads: 2 },

@@ -1,4 +1,4 @@
-/** Runs the commands of docs/containers.md, and compares what they print. */
+/** Runs the commands of docs/guides/containers.md, and compares what they print. */
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { ContainerHost, lacksContainers, ROOT } from "../containers/host.ts";
@@ -6,7 +6,7 @@ import { findProgram, isMissing } from "../programs/programs.ts";
 
 /** "# " begins a command, "> " continues it, and other lines are its output. */
 function readSteps(): { command: string; output: string }[] {
-  const guide = readFileSync(`${ROOT}/docs/containers.md`, "utf8");
+  const guide = readFileSync(`${ROOT}/docs/guides/containers.md`, "utf8");
   const sessions = [...guide.matchAll(/^```console\n(.*?)^```$/gms)]
     .map(([, text]) => text)
     .join("");

@@ -171,7 +171,7 @@ describe("the npm package", () => {
 
 /** The code in a page of the manual that begins with the name of this file. */
 function exampleOf(page: string, file: string): string {
-  const blocks = readFileSync(join(CHECKOUT, "docs", page), "utf8").split(/^```\w*\n/m);
+  const blocks = readFileSync(join(CHECKOUT, "docs/guides", page), "utf8").split(/^```\w*\n/m);
   const block = blocks.find((each) => each.startsWith(`// ${file}\n`));
   if (block === undefined) throw new Error(`${page} has no example ${file}`);
   return block;

@@ -1,4 +1,4 @@
-/** DataPolicy on real agents, with the example of docs/privacy.md. */
+/** DataPolicy on real agents, with the example of docs/guides/privacy.md. */
 import { execFile } from "node:child_process";
 import { readdirSync, readFileSync, renameSync, statSync } from "node:fs";
 import type { IncomingHttpHeaders, RequestListener } from "node:http";
@@ -19,7 +19,7 @@ import {
 } from "../integration/fleet.ts";
 
 const PATIENT = { timeout: 30_000, interval: 100 };
-const GUIDE = readFileSync(new URL("../../docs/privacy.md", import.meta.url), "utf8");
+const GUIDE = readFileSync(new URL("../../docs/guides/privacy.md", import.meta.url), "utf8");
 const EXAMPLE = parse(GUIDE.split("```yaml\n")[1]?.split("```")[0] ?? "");
 const EMAIL = "jane.doe@example.org";
 const CREDENTIALS = { authorization: "Bearer tok3n-s3cret", cookie: "session=c00kie-s3cret" };

@@ -51,9 +51,9 @@ export class SecuredMesh extends Fleet {
   }
 }
 
-/** The first block of a language under a heading of a page in docs/. */
+/** The first block of a language under a heading of a page in docs/guides/. */
 export function blockUnder(page: string, heading: string, language: string): string {
-  const text = readFileSync(new URL(`../../docs/${page}`, import.meta.url), "utf8");
+  const text = readFileSync(new URL(`../../docs/guides/${page}`, import.meta.url), "utf8");
   const section = text.split(`\n## ${heading}\n`)[1] ?? "";
   const block = section.split(`\`\`\`${language}\n`)[1]?.split("```")[0];
   if (block === undefined) throw new Error(`${page} has no ${language} under ${heading}`);

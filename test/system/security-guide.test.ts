@@ -1,9 +1,9 @@
-/** Runs the commands of docs/security.md, in their order, on real agents. */
+/** Runs the commands of docs/guides/security.md, in their order, on real agents. */
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { OPERATOR, TrustedHosts, until } from "./trusted-hosts.ts";
 
-const GUIDE = readFileSync(new URL("../../docs/security.md", import.meta.url), "utf8");
+const GUIDE = readFileSync(new URL("../../docs/guides/security.md", import.meta.url), "utf8");
 
 /** The commands under each heading, as [machine, command]. */
 const SECTIONS = GUIDE.split(/^## /m).map((section) => ({

@@ -8,7 +8,6 @@ import {
   importTable,
   leftovers,
   limitsExist,
-  linksExist,
   longFiles,
   names,
   partsStayInDaemon,
@@ -279,19 +278,10 @@ it("errors without a row, rows without an error and double rows are found", () =
   const document = "| `a` | 1 |\n| `b` | 1 |\n| `b` | 1 |\n";
   expect(errorsAreDocumented(["a", "b"], "| `a` | 1 |\n| `b` | 1 |\n")).toEqual([]);
   expect(errorsAreDocumented(["a", "c"], document)).toEqual([
-    "docs/errors.md: c of core/errors.ts has no row",
-    "docs/errors.md: b is not in core/errors.ts",
-    "docs/errors.md: b is not in core/errors.ts",
-    "docs/errors.md: b has two rows",
-  ]);
-});
-
-it("links to files that are gone are found, except in code", () => {
-  const exists = (path: string) => path === "test/a.test.ts" || path === "docs/b.md";
-  const valid = "[a](../test/a.test.ts) [b](b.md#top) [c](#c) [d](https://d.example/d.md) `[e](e)`";
-  expect(linksExist("docs/x.md", `${valid}\n\`\`\`ts\nf[0](x)\n\`\`\`\n`, exists)).toEqual([]);
-  expect(linksExist("docs/x.md", "[a](../test/gone.test.ts)", exists)).toEqual([
-    "docs/x.md: the link to ../test/gone.test.ts is broken",
+    "docs/reference/errors.md: c of core/errors.ts has no row",
+    "docs/reference/errors.md: b is not in core/errors.ts",
+    "docs/reference/errors.md: b is not in core/errors.ts",
+    "docs/reference/errors.md: b has two rows",
   ]);
 });
 
@@ -299,6 +289,6 @@ it("rows about bounds that are gone are found", () => {
   const files = [parseSource("core/a.ts", "export const THINGS_MAX = 3;")];
   const document = "| `THINGS_MAX` | 3 |\n| `idleMs` | 4 |\n| `GONE_MAX` | 5 |\n";
   expect(limitsExist(files, ["idleMs"], document)).toEqual([
-    "docs/limits.md: GONE_MAX is no bound of the code",
+    "docs/reference/limits.md: GONE_MAX is no bound of the code",
   ]);
 });

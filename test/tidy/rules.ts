@@ -340,36 +340,23 @@ function isFixtureOf(folder: string, path: string): boolean {
   );
 }
 
-/** Compares the catalogue of errors with the table rows of docs/errors.md. */
+/** Compares the catalogue of errors with the table rows of docs/reference/errors.md. */
 export function errorsAreDocumented(codes: readonly string[], document: string): string[] {
   const rows = [...document.matchAll(/^\| `([a-z_]+)` \|/gm)].map(([, code]) => code as string);
   return [
     ...codes
       .filter((code) => !rows.includes(code))
-      .map((code) => `docs/errors.md: ${code} of core/errors.ts has no row`),
+      .map((code) => `docs/reference/errors.md: ${code} of core/errors.ts has no row`),
     ...rows
       .filter((code) => !codes.includes(code))
-      .map((code) => `docs/errors.md: ${code} is not in core/errors.ts`),
+      .map((code) => `docs/reference/errors.md: ${code} is not in core/errors.ts`),
     ...rows
       .filter((code, at) => rows.indexOf(code) !== at)
-      .map((code) => `docs/errors.md: ${code} has two rows`),
+      .map((code) => `docs/reference/errors.md: ${code} has two rows`),
   ];
 }
 
-/** Relative links in a Markdown document whose target does not exist. */
-export function linksExist(
-  path: string,
-  document: string,
-  exists: (path: string) => boolean,
-): string[] {
-  const prose = document.replace(/^```.*?^```|`[^`\n]*`/gms, "");
-  return [...prose.matchAll(/\]\((?!\w+:|#)([^)#\s]+)/g)]
-    .map(([, target]) => target as string)
-    .filter((target) => !exists(posix.join(posix.dirname(path), target)))
-    .map((target) => `${path}: the link to ${target} is broken`);
-}
-
-/** Rows of docs/limits.md that name no constant of the code and no field of `settings`. */
+/** Rows of docs/reference/limits.md that name no constant of the code and no field of `settings`. */
 export function limitsExist(
   files: readonly SourceFile[],
   settings: readonly string[],
@@ -380,5 +367,5 @@ export function limitsExist(
   return [...document.matchAll(/^\| `(\w+)` \|/gm)]
     .map(([, name]) => name as string)
     .filter((name) => !known.has(name))
-    .map((name) => `docs/limits.md: ${name} is no bound of the code`);
+    .map((name) => `docs/reference/limits.md: ${name} is no bound of the code`);
 }

@@ -1,4 +1,4 @@
-/** When two nodes may each take itself for the owner of an actor (docs/actors.md). */
+/** When two nodes may each take itself for the owner of an actor (docs/guides/actors.md). */
 import type { Excuses } from "../excuses.ts";
 
 /** None of these lets a process keep running that others believe gone. */

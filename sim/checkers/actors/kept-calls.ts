@@ -5,7 +5,7 @@
  * those of a single counter: each caller gets a higher total than any call answered before it
  * asked, and no two callers get the same total.
  *
- * Nodes that see different members may each hold an activation (docs/actors.md), and these
+ * Nodes that see different members may each hold an activation (docs/guides/actors.md), and these
  * overwrite each other's totals. That is excused if it is due to a fault; hosts that join, leave or
  * die are no excuse.
  */

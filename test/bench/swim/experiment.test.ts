@@ -9,7 +9,7 @@ import {
 import { runSwim } from "../../../bench/swim/reference/run-swim.ts";
 import { createKeyRing } from "../../../lab/keys.ts";
 
-/** Shorter than the experiment in docs/membership.md, with the same starvation. */
+/** Shorter than the experiment in docs/internals/membership.md, with the same starvation. */
 const SHORT = { ...shapeOf(1, 32, 60_000), tailMs: 20_000 };
 
 describe("a third of 100 members starved of CPU", () => {

@@ -32,7 +32,7 @@ import (
 
 var (
 	profiles = flag.String("profiles", "MESH-HTTP,MESH-GRPC,GATEWAY-HTTP,GATEWAY-GRPC,GATEWAY-TLS,GATEWAY-TCP", "what to test")
-	publish  = flag.Bool("publish", false, "write the results into docs/gateway-api.md")
+	publish  = flag.Bool("publish", false, "write the results into docs/reference/gateway-api.md")
 	only     = flag.String("only", "", "the names of tests to run, separated by commas")
 )
 

@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/gateway-api/pkg/features"
 )
 
-// Results notes how each test ends, for the table in docs/gateway-api.md.
+// Results notes how each test ends, for the table in docs/reference/gateway-api.md.
 type Results struct {
 	lock    sync.Mutex
 	verdict map[string]string
@@ -89,7 +89,7 @@ func whyNotRun(test suite.ConformanceTest) string {
 	return "not run"
 }
 
-const page = "../../../docs/gateway-api.md"
+const page = "../../../docs/reference/gateway-api.md"
 
 var tableOnPage = regexp.MustCompile(`(?s)\| about \| result .*?\n\n`)
 

@@ -1,4 +1,4 @@
-/** The examples of docs/data-path.md are what agents send. */
+/** The examples of docs/internals/data-path.md are what agents send. */
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { memory, SCRATCH, words, writeText } from "../../../core/bytes/arena.ts";
@@ -20,7 +20,10 @@ import { writeOpening } from "../../../core/stream/opening.ts";
 import { encodeError } from "../../../core/stream/wire-error.ts";
 import { MESSAGE } from "../../../transport/link/sealing.ts";
 
-const DOCUMENT = readFileSync(new URL("../../../docs/data-path.md", import.meta.url), "utf8");
+const DOCUMENT = readFileSync(
+  new URL("../../../docs/internals/data-path.md", import.meta.url),
+  "utf8",
+);
 const PAYLOAD = SCRATCH + FRAME_HEADER_BYTES;
 
 function example(name: string): string {

@@ -242,7 +242,7 @@ interface PlainSpec {
   readonly allow: readonly PlainRule[];
 }
 
-/** Copied verbatim from docs/policy.md. */
+/** Copied verbatim from docs/guides/policy.md. */
 function isAdmittedByDefinition(specs: readonly PlainSpec[], who: string, what: string): boolean {
   const [method = "", path = ""] = what.split(" ");
   const fits = (pattern: string, text: string) =>

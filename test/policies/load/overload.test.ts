@@ -1,6 +1,6 @@
 /**
  * The effect on clients when a service is overloaded or its instances fail. The figures are those
- * in docs/resilience.md.
+ * in docs/guides/resilience.md.
  */
 import { describe, expect, it } from "vitest";
 import type { AdmissionSettings } from "../../../core/router/service-settings.ts";

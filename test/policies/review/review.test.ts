@@ -190,7 +190,7 @@ it("is quiet about the defaults that Helm and kubectl print", () => {
 });
 
 it.each(["policy.md", "resilience.md"])("finds nothing in the examples of %s", (name) => {
-  const text = readFileSync(new URL(`../../../docs/${name}`, import.meta.url), "utf8");
+  const text = readFileSync(new URL(`../../../docs/guides/${name}`, import.meta.url), "utf8");
   const objects = [...text.matchAll(/```yaml\n([\s\S]*?)```/g)]
     .flatMap(([, block = ""]) => parseAllDocuments(block))
     .map((document) => document.toJS() as PolicyObject);

@@ -1,4 +1,4 @@
-/** The files in docs/resilience.md are valid, and its defaults are those in force. */
+/** The files in docs/guides/resilience.md are valid, and its defaults are those in force. */
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { parseAllDocuments } from "yaml";
@@ -8,7 +8,7 @@ import type { ServiceKey, WallMillis } from "../../../core/types.ts";
 import { problemsOf } from "../../../policies/documents/kinds.ts";
 import { SettingsTable } from "../../../policies/services/settings.ts";
 
-const page = readFileSync(new URL("../../../docs/resilience.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../docs/guides/resilience.md", import.meta.url), "utf8");
 const files = [...page.matchAll(/```yaml\n([\s\S]*?)```/g)].map(([, text = ""]) => text);
 
 function documentOf(text: string): PolicyDocument {

@@ -15,7 +15,7 @@ const MINUTES = 3;
 const LIMIT_MS = 1_800_000;
 
 export interface Find {
-  /** The invariants, as in docs/simulator.md. */
+  /** The invariants, as in docs/internals/simulator.md. */
   readonly invariants: string;
   readonly profile: string;
   readonly seed: number;

@@ -13,7 +13,7 @@ type Method = "add" | "say" | "start" | "enqueue" | "checkOut" | "latest" | "wat
 type Untyped = Record<Method, (...args: unknown[]) => Promise<unknown>>;
 
 const LIBRARY = JSON.stringify(new URL("../../../index.ts", import.meta.url).href);
-const GUIDE = readFileSync(new URL("../../../docs/actors.md", import.meta.url), "utf8");
+const GUIDE = readFileSync(new URL("../../../docs/guides/actors.md", import.meta.url), "utf8");
 
 function patient(node: ActorReferences, type: string, key: string): Untyped {
   return node.actor(type, key)[withOptions]({ timeoutMs: 60_000 }) as never;

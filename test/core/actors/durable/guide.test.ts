@@ -1,4 +1,4 @@
-/** Runs the examples of docs/actors.md, on hosts that die between the steps. */
+/** Runs the examples of docs/guides/actors.md, on hosts that die between the steps. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ type Actor = Record<string, (...args: unknown[]) => Promise<unknown>>;
 const pathOf = (file: string) => fileURLToPath(new URL(`../../../../${file}`, import.meta.url));
 
 async function hostExample(name: string) {
-  const guide = readFileSync(pathOf("docs/actors.md"), "utf8");
+  const guide = readFileSync(pathOf("docs/guides/actors.md"), "utf8");
   const source = guide.split(`// ${name}\n`)[1]?.split("```")[0] ?? "";
   const folder = mkdtempSync(join(tmpdir(), "grapevine-guide-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
