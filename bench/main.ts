@@ -4,7 +4,7 @@
  * goes to standard error. A benchmark documents the parts that it can measure separately.
  */
 import { parseArgs } from "node:util";
-import { setup as bundleCommand } from "../test/integration/packaged-command.ts";
+import { setup as bundleCommand } from "../test/support/packaged-command.ts";
 import type { BenchOptions, Outcome } from "./harness/bench.ts";
 import { describeMachine } from "./harness/machine.ts";
 import { formatReport, type Report } from "./harness/report.ts";

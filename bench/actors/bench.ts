@@ -4,7 +4,7 @@
  * connected to two agents. Only the last kind has an equivalent elsewhere; it uses the payload and
  * the peers of the rpc benchmark.
  */
-import { type AgentProcess, Fleet } from "../../test/integration/fleet.ts";
+import { type AgentProcess, Fleet } from "../../test/support/fleet.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { ask, firstMessage, Workplace } from "../harness/processes.ts";
 import { PAYLOAD_BYTES } from "../rpc/caller.ts";

@@ -36,16 +36,3 @@ export function echoCaller(
     );
   };
 }
-
-/** Waits for the first answer, because the caller must learn of the host first. */
-export async function untilAnswered(call: () => Promise<unknown>): Promise<void> {
-  for (const end = performance.now() + 15_000; ; ) {
-    try {
-      await call();
-      return;
-    } catch (error) {
-      if (performance.now() > end) throw error;
-    }
-    await new Promise((resolve) => setTimeout(resolve, 50));
-  }
-}

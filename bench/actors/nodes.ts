@@ -1,7 +1,8 @@
 /** Actor calls from one embedded node to another: two processes, one encrypted link. */
 import { createNode } from "../../index.ts";
+import { until } from "../../test/support/polling.ts";
 import type { Caller, RpcPeer } from "../rpc/caller.ts";
-import { Echo, echoCaller, untilAnswered } from "./echo.ts";
+import { Echo, echoCaller } from "./echo.ts";
 
 export const peer: RpcPeer = {
   async serve() {
@@ -15,7 +16,7 @@ export const peer: RpcPeer = {
       name: "caller",
       join: [String(bind)],
     });
-    await untilAnswered(() => node.actor(Echo, "first").echo(Buffer.alloc(1)));
+    await until(() => node.actor(Echo, "first").echo(Buffer.alloc(1)));
     return { call: echoCaller((key) => node.actor(Echo, key)) };
   },
 };

@@ -1,7 +1,8 @@
 /** Actor calls through agents; host and caller find their agents through $GRAPEVINE_SOCKET. */
 import { connect } from "../../index.ts";
+import { until } from "../../test/support/polling.ts";
 import type { Caller, RpcPeer } from "../rpc/caller.ts";
-import { Echo, echoCaller, untilAnswered } from "./echo.ts";
+import { Echo, echoCaller } from "./echo.ts";
 
 export const peer: RpcPeer = {
   async serve() {
@@ -10,7 +11,7 @@ export const peer: RpcPeer = {
   },
   async connect(): Promise<Caller> {
     const node = await connect();
-    await untilAnswered(() => node.actor(Echo, "first").echo(Buffer.alloc(1)));
+    await until(() => node.actor(Echo, "first").echo(Buffer.alloc(1)));
     return { call: echoCaller((key) => node.actor(Echo, key)) };
   },
 };

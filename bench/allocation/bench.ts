@@ -3,8 +3,9 @@
  * connections. Everything in their processes counts, also membership and Node itself. --only functions
  * lists where.
  */
-import { Fleet } from "../../test/integration/fleet.ts";
+
 import { INSPECTED, Inspector } from "../../test/integration/inspector.ts";
+import { Fleet } from "../../test/support/fleet.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { ask, startService, Workplace } from "../harness/processes.ts";
 import { Measurements } from "../harness/report.ts";

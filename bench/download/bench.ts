@@ -2,7 +2,7 @@
  * A response of 256 MB through two agents, alone and beside a client with small requests, compared with the
  * same pairs of proxies as `http`. --only PROGRAM compares with one of them alone.
  */
-import { Fleet } from "../../test/integration/fleet.ts";
+import { Fleet } from "../../test/support/fleet.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { createCertificates } from "../harness/certificates.ts";
 import { ask, startService, Workplace } from "../harness/processes.ts";

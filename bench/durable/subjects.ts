@@ -1,11 +1,12 @@
 /** The servers of durable counters. Each answers POST PREFIX/KEY/add with the new total. */
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { request } from "undici";
-import { type AgentProcess, Fleet } from "../../test/integration/fleet.ts";
+import { type AgentProcess, Fleet } from "../../test/support/fleet.ts";
+import { until } from "../../test/support/polling.ts";
+import { freePort } from "../../test/support/ports.ts";
 import { PostgresServer } from "../../test/system/postgres-server.ts";
-import { freePort, Workplace } from "../harness/processes.ts";
+import { Workplace } from "../harness/processes.ts";
 
 export const PEER_PACKAGES = {
   workerd: "1.20261211.1",
@@ -32,19 +33,6 @@ export async function add({ name, port, host, prefix }: Subject, key: number): P
   const text = await body.text();
   if (statusCode !== 200) throw new Error(`${name} answered ${statusCode}: ${text}`);
   return Number(text);
-}
-
-async function untilSuccess(attempt: () => Promise<unknown>): Promise<void> {
-  const deadline = performance.now() + START_TIMEOUT_MS;
-  for (;;) {
-    try {
-      await attempt();
-      return;
-    } catch (error) {
-      if (performance.now() > deadline) throw error;
-      await sleep(250);
-    }
-  }
 }
 
 async function startEmbedded(place: Workplace, name: string, store: string, pids: number[]) {
@@ -82,14 +70,15 @@ async function startRestate(place: Workplace): Promise<Subject> {
     ...["--no-logo", "-c", pathOf("peers/restate.toml")],
   ]);
   const code = place.start(process.execPath, [pathOf("peers/restate.js"), PEER_FOLDER, `${port}`]);
-  await untilSuccess(async () => {
+  const deploy = async () => {
     const response = await fetch(`http://127.0.0.1:${RESTATE_PORTS.admin}/deployments`, {
       method: "POST",
       headers: { "content-type": "application/json" },
       body: JSON.stringify({ uri: `http://127.0.0.1:${port}` }),
     });
     if (!response.ok) throw new Error(`Restate: ${await response.text()}\n${code.log()}`);
-  });
+  };
+  await until(deploy, START_TIMEOUT_MS, 250);
   const pids = [server.pid, code.pid];
   return {
     name: "Restate",
@@ -117,6 +106,6 @@ export async function startSubjects(running: AsyncDisposableStack): Promise<Subj
     await startWorkerd(place),
     await startRestate(place),
   ];
-  for (const subject of subjects) await untilSuccess(() => add(subject, 0));
+  for (const subject of subjects) await until(() => add(subject, 0), START_TIMEOUT_MS, 250);
   return subjects;
 }

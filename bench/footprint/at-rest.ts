@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
-import { type AgentProcess, Fleet } from "../../test/integration/fleet.ts";
+import { type AgentProcess, Fleet } from "../../test/support/fleet.ts";
 import { privateBytes, residentBytes } from "../harness/processes.ts";
 
 const CONNECTIONS = 10_000;

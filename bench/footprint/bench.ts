@@ -8,7 +8,8 @@
 import { execFileSync } from "node:child_process";
 import type { Socket } from "node:net";
 import { resolve } from "node:path";
-import { type AgentProcess, CHECKOUT, Fleet, get } from "../../test/integration/fleet.ts";
+import { type AgentProcess, CHECKOUT, Fleet, get } from "../../test/support/fleet.ts";
+import { until } from "../../test/support/polling.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { ask, firstMessage, privateBytes, residentBytes, Workplace } from "../harness/processes.ts";
 import { Measurements } from "../harness/report.ts";
@@ -183,11 +184,10 @@ async function register(
 
 /** Waits for the directory without sending a request, which would open the link. */
 async function untilServed(fleet: Fleet, agent: AgentProcess, name: string): Promise<void> {
-  for (;;) {
+  await until(async () => {
     const services = (await fleet.api(agent, "GET", "/v1/services")) as { readonly name: string }[];
-    if (services.some((service) => service.name === name)) return;
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
+    return services.some((service) => service.name === name);
+  });
 }
 
 function settle(): Promise<void> {

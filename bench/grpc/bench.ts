@@ -2,7 +2,7 @@
  * Unary gRPC calls through two agents, compared with Envoy: HTTP/2 on every hop, 64 calls in flight on four
  * connections.
  */
-import { Fleet } from "../../test/integration/fleet.ts";
+import { Fleet } from "../../test/support/fleet.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { createCertificates } from "../harness/certificates.ts";
 import { ask, startService, Workplace } from "../harness/processes.ts";

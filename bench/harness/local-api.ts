@@ -1,5 +1,5 @@
 /** Calls an agent's local API, and throws if it refuses. */
-import { type AgentProcess, request } from "../../test/integration/fleet.ts";
+import { type AgentProcess, request } from "../../test/support/fleet.ts";
 
 export async function callApi(
   { socket }: AgentProcess,

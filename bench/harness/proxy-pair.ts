@@ -5,8 +5,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { freePort } from "../../test/support/ports.ts";
 import { BACK_NAME } from "./certificates.ts";
-import { freePort, type Workplace } from "./processes.ts";
+import type { Workplace } from "./processes.ts";
 
 export interface Pair {
   readonly name: string;

@@ -5,7 +5,7 @@
  * --only PROGRAM compares with one of the proxies alone.
  */
 import type { ChildProcess } from "node:child_process";
-import { Fleet } from "../../test/integration/fleet.ts";
+import { Fleet } from "../../test/support/fleet.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { createCertificates } from "../harness/certificates.ts";
 import { ask, startService, Workplace } from "../harness/processes.ts";

@@ -4,7 +4,8 @@
  * configured as usual for this purpose: one worker each, keep-alive pools on both hops, and
  * certificates verified on both sides. Their configurations are in peers/.
  */
-import { type AgentProcess, eventually, type Fleet, get } from "../../test/integration/fleet.ts";
+import { type AgentProcess, type Fleet, get } from "../../test/support/fleet.ts";
+import { eventually } from "../../test/support/polling.ts";
 import { findProgram, versionOf } from "../harness/machine.ts";
 import type { Workplace } from "../harness/processes.ts";
 import {

@@ -3,8 +3,8 @@
  * `--only KIND` measures one kind of stream, and `--nodes N` sets their number.
  */
 import { AgentPair } from "../../test/integration/agent-pair.ts";
-import type { AgentProcess } from "../../test/integration/fleet.ts";
 import { INSPECTED, Inspector } from "../../test/integration/inspector.ts";
+import type { AgentProcess } from "../../test/support/fleet.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { createCertificates } from "../harness/certificates.ts";
 import { findProgram } from "../harness/machine.ts";

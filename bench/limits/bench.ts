@@ -8,10 +8,11 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import http from "node:http";
 import { join } from "node:path";
-import { Fleet } from "../../test/integration/fleet.ts";
+import { Fleet } from "../../test/support/fleet.ts";
+import { freePort } from "../../test/support/ports.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { findProgram, versionOf } from "../harness/machine.ts";
-import { cpuMicros, freePort, Workplace } from "../harness/processes.ts";
+import { cpuMicros, Workplace } from "../harness/processes.ts";
 import { Measurements, type Skipped } from "../harness/report.ts";
 import { inTurn } from "../harness/rounds.ts";
 

@@ -2,7 +2,8 @@
 import { join } from "node:path";
 import { openSubscription } from "../../agent/client/subscription.ts";
 import { GrapevineError } from "../../core/errors.ts";
-import { type AgentProcess, Fleet, get } from "../../test/integration/fleet.ts";
+import { type AgentProcess, Fleet, get } from "../../test/support/fleet.ts";
+import { eventually } from "../../test/support/polling.ts";
 import type { Cluster } from "./cluster.ts";
 import type { Lan } from "./lan.ts";
 import { Views } from "./views.ts";
@@ -208,9 +209,6 @@ export class Mesh implements Cluster, AsyncDisposable {
 }
 
 async function until(since: number, what: string, ask: () => Promise<boolean>): Promise<number> {
-  for (;;) {
-    if (await ask()) return performance.now() - since;
-    if (performance.now() - since > TIMEOUT_MS) throw new Error(`${what}: not in ${TIMEOUT_MS} ms`);
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
+  await eventually(what, TIMEOUT_MS, ask, (isSo) => isSo, POLL_MS);
+  return performance.now() - since;
 }

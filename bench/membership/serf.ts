@@ -5,7 +5,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import { freePort } from "../harness/processes.ts";
+import { freePort } from "../../test/support/ports.ts";
 import { type Cluster, sleep } from "./cluster.ts";
 import type { Lan } from "./lan.ts";
 import { Views } from "./views.ts";

@@ -13,7 +13,7 @@ import { BUCKET_MS, BUCKETS, History } from "../../observe/history.ts";
 import { NotableRequests } from "../../observe/notable.ts";
 import { decisionRecord } from "../../test/agent/telemetry/record.ts";
 import { Mesh } from "../../test/core/proxy-mesh.ts";
-import { VirtualClock } from "../../test/virtual-clock.ts";
+import { VirtualClock } from "../../test/support/virtual-clock.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { answerAll, DataPath, SERVICES } from "../harness/data-path.ts";
 import { Measurements } from "../harness/report.ts";

@@ -5,7 +5,7 @@
  * "small" is the latter with few requests; "fails" is one of the four in trouble.
  */
 import type { ChildProcess } from "node:child_process";
-import { Fleet } from "../../test/integration/fleet.ts";
+import { Fleet } from "../../test/support/fleet.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { ask, firstMessage, Workplace } from "../harness/processes.ts";
 import { Measurements } from "../harness/report.ts";

@@ -4,9 +4,11 @@
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { eventually, type Fleet, get } from "../../test/integration/fleet.ts";
+import { type Fleet, get } from "../../test/support/fleet.ts";
+import { eventually } from "../../test/support/polling.ts";
+import { freePort } from "../../test/support/ports.ts";
 import { findProgram, versionOf } from "../harness/machine.ts";
-import { freePort, type Workplace } from "../harness/processes.ts";
+import type { Workplace } from "../harness/processes.ts";
 import type { Skipped } from "../harness/report.ts";
 
 export interface Subject {

@@ -1,8 +1,9 @@
 /** The subjects of both call benchmarks: pairs of processes that generate load on request. */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { freePort } from "../../test/support/ports.ts";
 import { findProgram, versionOf } from "../harness/machine.ts";
-import { ask, firstMessage, freePort, type Workplace } from "../harness/processes.ts";
+import { ask, firstMessage, type Workplace } from "../harness/processes.ts";
 import type { Skipped } from "../harness/report.ts";
 import type { Served } from "./caller.ts";
 import type { RpcOrder, RpcResult } from "./side.ts";

@@ -2,7 +2,7 @@
  * The CPU time of ordinary traffic other than a keep-alive GET, beside HAProxy's pair with HTTP/2
  * between the proxies. --only SHAPE measures one of SHAPES; --seconds is rounded up for wrk.
  */
-import { Fleet } from "../../test/integration/fleet.ts";
+import { Fleet } from "../../test/support/fleet.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { createCertificates } from "../harness/certificates.ts";
 import { findProgram, versionOf } from "../harness/machine.ts";

@@ -1,9 +1,11 @@
 /** nginx as the service, and the two pairs in front of it, each with a plain and an HTTPS entrance. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { eventually, type Fleet } from "../../test/integration/fleet.ts";
+import type { Fleet } from "../../test/support/fleet.ts";
+import { eventually } from "../../test/support/polling.ts";
+import { freePort } from "../../test/support/ports.ts";
 import { callApi } from "../harness/local-api.ts";
-import { freePort, takesConnections, type Workplace } from "../harness/processes.ts";
+import { takesConnections, type Workplace } from "../harness/processes.ts";
 import { type Pair, startProxyPair, writeConfig } from "../harness/proxy-pair.ts";
 import { HAPROXY_H2, startAgents } from "../http/pairs.ts";
 import { RESPONSE } from "./load.ts";

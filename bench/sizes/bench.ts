@@ -5,7 +5,8 @@
  */
 import type { PolicyObject } from "../../core/policy.ts";
 import { keyOfObject } from "../../policies/documents/kinds.ts";
-import { type AgentProcess, eventually, Fleet } from "../../test/integration/fleet.ts";
+import { type AgentProcess, Fleet } from "../../test/support/fleet.ts";
+import { eventually } from "../../test/support/polling.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { callApi } from "../harness/local-api.ts";
 import { cpuMicros } from "../harness/processes.ts";

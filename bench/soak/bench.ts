@@ -7,8 +7,8 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HeapSpaceInfo } from "node:v8";
-import { type AgentProcess, Fleet } from "../../test/integration/fleet.ts";
 import { INSPECTED, Inspector } from "../../test/integration/inspector.ts";
+import { type AgentProcess, Fleet } from "../../test/support/fleet.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { residentBytes } from "../harness/processes.ts";
 import { Measurements } from "../harness/report.ts";

@@ -1,7 +1,8 @@
 /** What comes and goes in a mesh under requests. Each step does one thing, and checks its result. */
 import { rmSync } from "node:fs";
 import { Agent } from "node:http";
-import { type AgentProcess, eventually, type Fleet, get } from "../../test/integration/fleet.ts";
+import { type AgentProcess, type Fleet, get } from "../../test/support/fleet.ts";
+import { eventually } from "../../test/support/polling.ts";
 import { callApi } from "../harness/local-api.ts";
 import { SHAPES } from "../sizes/policies.ts";
 

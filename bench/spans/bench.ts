@@ -7,7 +7,7 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as delay } from "node:timers/promises";
-import { type AgentProcess, Fleet } from "../../test/integration/fleet.ts";
+import { type AgentProcess, Fleet } from "../../test/support/fleet.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";
 import { ask, firstMessage, startService, Workplace } from "../harness/processes.ts";
 import { Measurements } from "../harness/report.ts";

@@ -1,7 +1,7 @@
 /** `grapevine store move`, killed while it copies, and run again. */
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { CHECKOUT } from "../../test/integration/fleet.ts";
+import { CHECKOUT } from "../../test/support/fleet.ts";
 import type { PostgresServer } from "../../test/system/postgres-server.ts";
 import type { Workplace } from "../harness/processes.ts";
 

@@ -6,7 +6,7 @@ import * as amounts from "./amounts.ts";
 
 export const MESH_FORMAT = 1;
 export const HOSTS_MAX = 1_000;
-export const SERVICES_MAX = 1_000;
+const SERVICES_MAX = 1_000;
 const HOUR_MS = 3_600_000;
 
 /** A number, or text such as "250ms" or "2 or unlimited?". */

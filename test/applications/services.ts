@@ -1,11 +1,12 @@
 /** The services that the snippets call; each responds with its name. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { chownSync, mkdtempSync, rmSync } from "node:fs";
-import { connect, createServer } from "node:net";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { Server, ServerCredentials, type ServerUnaryCall } from "@grpc/grpc-js";
 import { findProgram } from "../programs/programs.ts";
+import { freePort } from "../support/ports.ts";
 
 const START_MS_MAX = 20_000;
 
@@ -124,15 +125,6 @@ function accepts(port: number): Promise<boolean> {
     socket.on("connect", () => {
       socket.destroy();
       resolve(true);
-    });
-  });
-}
-
-function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const server = createServer().listen(0, "127.0.0.1", () => {
-      const { port } = server.address() as { port: number };
-      server.close(() => resolve(port));
     });
   });
 }

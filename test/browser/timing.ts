@@ -1,19 +1,17 @@
 /** How long a page takes, measured in the page itself where a message to it would take longer. */
+
+import { eventually } from "../support/polling.ts";
 import type { Page } from "./chromium.ts";
 
 /** Waits until the expression is true in the page, and returns for how many milliseconds. */
-export async function until(page: Page, expression: string, withinMs = 10_000): Promise<number> {
-  const startedAt = performance.now();
-  while ((await page.evaluate(`Boolean(${expression})`)) !== true) {
-    if (performance.now() - startedAt > withinMs) {
-      const text = await page.evaluate("document.body.innerText.slice(0, 2000)");
-      throw new Error(
-        `not within ${withinMs} ms: ${expression}\n${text}\n${page.errors.join("\n")}`,
-      );
-    }
-    await new Promise((resolve) => setTimeout(resolve, 20));
+export async function until(page: Page, expression: string, withinMs = 30_000): Promise<number> {
+  const ask = () =>
+    page.evaluate(`Boolean(${expression}) || document.body?.innerText.slice(0, 2000)`);
+  try {
+    return (await eventually(expression, withinMs, ask, (seen) => seen === true)).afterMs;
+  } catch (cause) {
+    throw new Error(`${(cause as Error).message}\n${page.errors.join("\n")}`, { cause });
   }
-  return performance.now() - startedAt;
 }
 
 /**

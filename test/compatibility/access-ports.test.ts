@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { Fleet, get } from "../integration/fleet.ts";
 import { accessPolicy } from "../policies/access/fixture.ts";
+import { Fleet, get } from "../support/fleet.ts";
 import { policy } from "./policies.ts";
 import { MESH_RELEASES, urlOf } from "./releases.ts";
 

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import type { Report } from "../../agent/audit/report.ts";
 import type { Verdict } from "../../observe/contract.ts";
-import { eventually } from "../integration/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { asYaml, policy } from "./policies.ts";
 import { CURRENT, MESH_RELEASES } from "./releases.ts";
 import { User } from "./user.ts";

@@ -1,6 +1,6 @@
 /** Earlier releases store a DataPolicy and pass it on, but cannot enforce it. */
 import { expect, it } from "vitest";
-import { Fleet, get } from "../integration/fleet.ts";
+import { Fleet, get } from "../support/fleet.ts";
 import { policy } from "./policies.ts";
 import { MESH_RELEASES } from "./releases.ts";
 

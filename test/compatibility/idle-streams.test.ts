@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { Workplace } from "../../bench/harness/processes.ts";
 import { Crowd } from "../../bench/idle/crowd.ts";
-import { type AgentProcess, get } from "../integration/fleet.ts";
+import { type AgentProcess, get } from "../support/fleet.ts";
 import { CURRENT, MESH_RELEASES, type Release } from "./releases.ts";
 import { answers, User } from "./user.ts";
 

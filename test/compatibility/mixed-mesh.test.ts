@@ -2,7 +2,8 @@
 import http from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import { type AgentProcess, eventually, get, request } from "../integration/fleet.ts";
+import { type AgentProcess, get, request } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { evaluate } from "./declarations.ts";
 import { asYaml, ORDINARY, policy } from "./policies.ts";
 import { CURRENT, MESH_RELEASES, type Version } from "./releases.ts";

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { get } from "../integration/fleet.ts";
+import { get } from "../support/fleet.ts";
 import { CURRENT, MESH_RELEASES, type Release } from "./releases.ts";
 import { answers, User } from "./user.ts";
 

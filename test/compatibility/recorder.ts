@@ -2,7 +2,8 @@
 import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket } from "ws";
-import { type AgentProcess, eventually, request } from "../integration/fleet.ts";
+import { type AgentProcess, request } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { factsOf, missingIn, parsed } from "./facts.ts";
 import type { Version } from "./releases.ts";
 import type { User } from "./user.ts";

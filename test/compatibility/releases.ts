@@ -1,7 +1,7 @@
 /** The releases that this version must keep working. Add each new one at the end. */
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { CLI } from "../integration/fleet.ts";
+import { CLI } from "../support/fleet.ts";
 
 const COMMITS = [
   "bdbfbc911542b3f97ce15d95d1941cd3b33ec109",

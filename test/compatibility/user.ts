@@ -2,7 +2,8 @@
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type AgentProcess, eventually, Fleet, get } from "../integration/fleet.ts";
+import { type AgentProcess, Fleet, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { parsed } from "./facts.ts";
 import type { Version } from "./releases.ts";
 

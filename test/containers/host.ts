@@ -16,10 +16,10 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { CHECKOUT, CLI } from "../integration/fleet.ts";
 import { DOCKER_PATH, findProgram, isMissing } from "../programs/programs.ts";
+import { CHECKOUT, CLI } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { configureDocker, DOCKER_SOCKET } from "./docker-files.ts";
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url)).replace(/\/$/, "");
@@ -322,12 +322,6 @@ async function waitFor(
   read: () => Promise<string> | string,
   wanted: RegExp,
 ): Promise<string> {
-  const deadline = performance.now() + WAIT_MS_MAX;
-  for (;;) {
-    const text = await read();
-    if (wanted.test(text)) return text;
-    if (performance.now() > deadline)
-      throw new Error(`${what}\nhas not printed ${wanted}, but:\n${text}`);
-    await delay(POLL_MS);
-  }
+  const isRight = (text: string) => wanted.test(text);
+  return (await eventually(`${what}\nprints ${wanted}`, WAIT_MS_MAX, read, isRight, POLL_MS)).value;
 }

@@ -1,7 +1,7 @@
 /** Pays between accounts without idempotency keys, and compares what callers were told with what is stored. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type ActorReferences, type GrapevineError, withOptions } from "../../index.ts";
-import { eventually } from "../integration/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { Account } from "../system/durable/account.ts";
 
 const KEYS = [..."abcdefgh"];

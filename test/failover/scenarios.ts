@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ActorReferences } from "../../index.ts";
-import { eventually } from "../integration/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import type { PostgresServer } from "../system/postgres-server.ts";
 import { end, type Stage } from "./stage.ts";
 

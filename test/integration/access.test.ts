@@ -4,7 +4,8 @@ import http from "node:http";
 import http2 from "node:http2";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type AgentProcess, eventually, Fleet, get } from "./fleet.ts";
+import { type AgentProcess, Fleet, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 
 const fleet = new Fleet();
 afterAll(() => fleet[Symbol.asyncDispose]());

@@ -4,8 +4,9 @@ import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { type ActorConnection, connect, createNode, tell, withOptions } from "../../index.ts";
+import { type AgentProcess, Fleet } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { Counter } from "./counter.ts";
-import { type AgentProcess, eventually, Fleet } from "./fleet.ts";
 
 interface Host {
   readonly child: ChildProcess;

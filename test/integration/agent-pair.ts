@@ -1,5 +1,6 @@
 /** Two agents and an instance at the far one; clients reach it through a port of the near one. */
-import { type AgentProcess, eventually, Fleet } from "./fleet.ts";
+import { type AgentProcess, Fleet } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 
 export class AgentPair implements AsyncDisposable {
   readonly fleet: Fleet;

@@ -8,8 +8,8 @@ import { join } from "node:path";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { objectOf, withSpec } from "../policies/review/objects.ts";
+import { type AgentProcess, Fleet, get } from "../support/fleet.ts";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "./example-certificate.ts";
-import { type AgentProcess, Fleet, get } from "./fleet.ts";
 
 const fleet = new Fleet();
 const KEYS = { cert: EXAMPLE_CERT, key: EXAMPLE_KEY };

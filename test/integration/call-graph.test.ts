@@ -3,7 +3,8 @@ import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Overview } from "../../observe/contract.ts";
-import { type AgentProcess, eventually, Fleet, get } from "./fleet.ts";
+import { type AgentProcess, Fleet, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 
 const TOLD_WITHIN_MS = 15_000;
 const SCRIPT = new URL("calling-service.ts", import.meta.url);

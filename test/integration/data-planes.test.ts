@@ -8,7 +8,8 @@ import http2 from "node:http2";
 import net from "node:net";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type AgentProcess, eventually, Fleet, request } from "./fleet.ts";
+import { type AgentProcess, Fleet, request } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 
 const ALL = [
   { loop: "net", threads: 0 },

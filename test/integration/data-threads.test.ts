@@ -7,8 +7,9 @@ import net from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { connect } from "../../index.ts";
+import { type AgentProcess, Fleet, get, request } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { Counter } from "./counter.ts";
-import { type AgentProcess, eventually, Fleet, get, request } from "./fleet.ts";
 import { INSPECTED, Inspector } from "./inspector.ts";
 
 process.env["GRAPEVINE_DATA_THREADS"] = "3";

@@ -5,7 +5,8 @@ import { fileURLToPath } from "node:url";
 import { promisify, stripVTControlCharacters } from "node:util";
 import { describe, expect, it } from "vitest";
 import { type MemberRow, View } from "../../examples/demo/view.ts";
-import { eventually, Fleet } from "./fleet.ts";
+import { Fleet } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 
 const DEMO = fileURLToPath(new URL("../../examples/demo/main.ts", import.meta.url));
 const AGENTS = 4;

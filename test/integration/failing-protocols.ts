@@ -7,7 +7,7 @@ import * as http from "node:http";
 import * as http2 from "node:http2";
 import * as net from "node:net";
 import { Client, credentials, Server, ServerCredentials, status } from "@grpc/grpc-js";
-import { type AgentProcess, request } from "./fleet.ts";
+import { type AgentProcess, request } from "../support/fleet.ts";
 
 export type Treatment = "ok" | "error" | "status" | "reset" | "hang" | "forbidden";
 

@@ -5,8 +5,10 @@ import * as net from "node:net";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { type AgentProcess, Fleet } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
+import { freePort } from "../support/ports.ts";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "./example-certificate.ts";
-import { type AgentProcess, eventually, Fleet, freePort } from "./fleet.ts";
 import { INSPECTED, Inspector } from "./inspector.ts";
 
 const fleet = new Fleet();

@@ -3,7 +3,8 @@ import { createHash } from "node:crypto";
 import * as http from "node:http";
 import * as net from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type AgentProcess, eventually, Fleet, get } from "./fleet.ts";
+import { type AgentProcess, Fleet, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 
 const fleet = new Fleet();
 const closers: (() => void)[] = [];

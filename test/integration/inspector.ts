@@ -1,7 +1,7 @@
 /** Runs code in the threads of an agent that was started with INSPECTED, through Node's inspector. */
 import { once } from "node:events";
 import { WebSocket } from "ws";
-import type { AgentProcess } from "./fleet.ts";
+import type { AgentProcess } from "../support/fleet.ts";
 
 export const INSPECTED = { NODE_OPTIONS: "--inspect=127.0.0.1:0" };
 

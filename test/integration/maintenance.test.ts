@@ -1,8 +1,9 @@
 /** Maintenance of hosts and instances, under load and across restarts. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { connect } from "../../index.ts";
+import { type AgentProcess, Fleet, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { Counter } from "./counter.ts";
-import { type AgentProcess, eventually, Fleet, get } from "./fleet.ts";
 
 const fleet = new Fleet();
 let a: AgentProcess;

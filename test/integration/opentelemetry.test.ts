@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { expect, it } from "vitest";
 import { createCertificates } from "../../bench/harness/certificates.ts";
-import { Fleet, get } from "./fleet.ts";
+import { Fleet, get } from "../support/fleet.ts";
 
 interface Span {
   readonly name: string;

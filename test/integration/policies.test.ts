@@ -2,7 +2,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type AgentProcess, eventually, Fleet, get } from "./fleet.ts";
+import { type AgentProcess, Fleet, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 
 const fleet = new Fleet();
 afterAll(() => fleet[Symbol.asyncDispose]());

@@ -6,8 +6,10 @@ import { connect, createServer } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { WorkloadShape } from "../../cli/workloads.ts";
+import { type AgentProcess, Fleet, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
+import { freePort } from "../support/ports.ts";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "./example-certificate.ts";
-import { type AgentProcess, eventually, Fleet, freePort, get } from "./fleet.ts";
 
 const document = readFileSync(
   fileURLToPath(new URL("../../docs/guides/policy.md", import.meta.url)),

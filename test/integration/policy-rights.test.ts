@@ -2,8 +2,9 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
+import { type AgentProcess, Fleet } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "./example-certificate.ts";
-import { type AgentProcess, eventually, Fleet } from "./fleet.ts";
 
 const fleet = new Fleet();
 afterAll(() => fleet[Symbol.asyncDispose]());

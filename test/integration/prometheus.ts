@@ -1,12 +1,11 @@
 /** A real Prometheus that scrapes agents or receives their OTLP, and evaluates the shipped alerts, with minutes shortened to seconds. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
-import type { AddressInfo } from "node:net";
-import { createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parse } from "yaml";
 import { findProgram } from "../programs/programs.ts";
+import { freePort } from "../support/ports.ts";
 
 const ALERTS = fileURLToPath(new URL("../../telemetry/alerts.yaml", import.meta.url));
 
@@ -92,12 +91,4 @@ export class Prometheus {
   stop(): void {
     this.#process.kill("SIGKILL");
   }
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }

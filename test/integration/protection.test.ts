@@ -6,8 +6,9 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { DecisionRecord } from "../../core/record.ts";
 import type { Verdict } from "../../observe/contract.ts";
+import { type AgentProcess, type Answer, Fleet, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "./example-certificate.ts";
-import { type AgentProcess, type Answer, eventually, Fleet, get } from "./fleet.ts";
 
 const fleet = new Fleet();
 afterAll(() => fleet[Symbol.asyncDispose]());

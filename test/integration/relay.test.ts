@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { openRelay } from "../../cli/relay.ts";
 import { isMissing } from "../programs/programs.ts";
-import { type AgentProcess, Fleet } from "./fleet.ts";
+import { type AgentProcess, Fleet } from "../support/fleet.ts";
 
 const NOBODY = 65_534;
 const IS_ROOT = process.geteuid?.() === 0;

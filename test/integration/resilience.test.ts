@@ -9,7 +9,8 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { WebSocket } from "ws";
-import { type Answer, eventually, Fleet, get } from "./fleet.ts";
+import { type Answer, Fleet, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { latencyMs, offer, pair, raw, served } from "./service-under-pressure.ts";
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));

@@ -7,7 +7,9 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { ServiceDetail } from "../../observe/contract.ts";
-import { type AgentProcess, eventually, Fleet, freePort, get, request } from "./fleet.ts";
+import { type AgentProcess, Fleet, get, request } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
+import { freePort } from "../support/ports.ts";
 
 const fleet = new Fleet();
 afterAll(() => fleet[Symbol.asyncDispose]());

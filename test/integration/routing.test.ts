@@ -1,6 +1,7 @@
 /** Registration and routing with three real agents. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type AgentProcess, eventually, Fleet, get } from "./fleet.ts";
+import { type AgentProcess, Fleet, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 
 interface ServiceRow {
   readonly name: string;

@@ -2,7 +2,8 @@
 import type * as http from "node:http";
 import { connect, type Socket } from "node:net";
 import { expect } from "vitest";
-import { type AgentProcess, type Answer, eventually, type Fleet, get } from "./fleet.ts";
+import { type AgentProcess, type Answer, type Fleet, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 
 export function raw(agent: AgentProcess): Socket {
   const [host = "", port] = agent.proxy.split(":");

@@ -5,7 +5,7 @@ import * as net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { CLI } from "./fleet.ts";
+import { CLI } from "../support/fleet.ts";
 
 /** Like systemd, sets the variables for the process that inherits the listener. */
 const LAUNCH =

@@ -6,9 +6,9 @@ import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
-import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { CONDA_BIN, findProgram, isMissing } from "../programs/programs.ts";
+import * as polling from "../support/polling.ts";
 import { agentImage, type Image, pauseImage, toolsImage, writeImage } from "./images.ts";
 
 const SCRIPT = fileURLToPath(new URL("lab.sh", import.meta.url));
@@ -49,22 +49,14 @@ export function whyNoLab(): string | undefined {
   return spawnSync("unshare", probe).status === 0 ? undefined : "it needs root and namespaces";
 }
 
-/** Repeats `attempt` until it neither throws nor gives false. */
-export async function until<Result>(
+const POLL_MS = 300;
+
+/** With the pace and the patience that a cluster needs. */
+export function until<Result>(
   attempt: () => Result | Promise<Result>,
   timeoutMs = 180_000,
 ): Promise<Result> {
-  const deadline = performance.now() + timeoutMs;
-  for (;;) {
-    try {
-      const result = await attempt();
-      if (result === false) throw new Error(`never held: ${attempt}`);
-      return result;
-    } catch (error) {
-      if (performance.now() > deadline) throw error;
-    }
-    await delay(300);
-  }
+  return polling.until(attempt, timeoutMs, POLL_MS);
 }
 
 export class Lab {

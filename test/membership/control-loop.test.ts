@@ -10,7 +10,7 @@ import { signAccusation } from "../../membership/detector/records.ts";
 import { DIRECTORY_DEFAULTS, Directory } from "../../membership/directory/directory.ts";
 import { PolicyReplica } from "../../membership/policies/replica.ts";
 import { ViewBuilder } from "../../membership/view.ts";
-import { VirtualClock } from "../virtual-clock.ts";
+import { VirtualClock } from "../support/virtual-clock.ts";
 import { announcementOf } from "./detector/liar.ts";
 import {
   certificateOf,

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { instance } from "../membership/directory/directory-mesh.ts";
-import { VirtualClock } from "../virtual-clock.ts";
+import { VirtualClock } from "../support/virtual-clock.ts";
 import { ask, Host, NOTHING_STORED } from "./memory-hosts.ts";
 
 function twoHosts() {

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from "vitest";
 import type { Millis } from "../../core/types.ts";
 import { leaveGracefully } from "../../node/leaving.ts";
-import { VirtualClock } from "../virtual-clock.ts";
+import { VirtualClock } from "../support/virtual-clock.ts";
 
 const DRAIN_MS = 15_000;
 

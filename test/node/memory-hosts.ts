@@ -24,7 +24,7 @@ import {
   instance,
   nodeId,
 } from "../membership/directory/directory-mesh.ts";
-import { VirtualClock } from "../virtual-clock.ts";
+import { VirtualClock } from "../support/virtual-clock.ts";
 
 export const YEAR_MS = 365 * 86_400_000;
 const UPKEEP_MS = 5_000;

@@ -10,7 +10,7 @@ import type { ServiceKey } from "../../core/types.ts";
 import type { SimSocket } from "../../sim/wire/socket.ts";
 import { accessPolicy } from "../policies/access/fixture.ts";
 import { ORDERS, route, to } from "../policies/routes/fixture.ts";
-import { seeds } from "../seeds.ts";
+import { seeds } from "../support/seeds.ts";
 import { LoneHost, NAME, type Offered, PORT, PRIMARY } from "./lone-host.ts";
 
 const STEP_MS = 20_000;

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../core/random.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import { OwnAddress } from "../../node/own-address.ts";
-import { VirtualClock } from "../virtual-clock.ts";
+import { VirtualClock } from "../support/virtual-clock.ts";
 
 interface Peer {
   /** The local end of the connection to it. */

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { SeededRandom } from "../../core/random.ts";
 import type { Millis } from "../../core/types.ts";
 import { type Resolved, SeedNames } from "../../node/seed-names.ts";
-import { VirtualClock } from "../virtual-clock.ts";
+import { VirtualClock } from "../support/virtual-clock.ts";
 
 const NAME = "seeds.test:1";
 const REFUSED = { kind: "refused", detail: "refused" } as const;

@@ -16,7 +16,9 @@ import {
   defineActor,
   withOptions,
 } from "../../index.ts";
-import { type AgentProcess, eventually, Fleet, freePort, request } from "../integration/fleet.ts";
+import { type AgentProcess, Fleet, request } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
+import { freePort } from "../support/ports.ts";
 import { Hosts } from "./hosts.ts";
 
 const pathOf = (file: string) => fileURLToPath(new URL(`../../${file}`, import.meta.url));

@@ -5,7 +5,7 @@ import { json } from "node:stream/consumers";
 import { expect, it } from "vitest";
 import { connect, createNode, currentTraceparent, defineActor, withOptions } from "../../index.ts";
 import type { Overview, ServiceDetail } from "../../observe/contract.ts";
-import { Fleet, request } from "../integration/fleet.ts";
+import { Fleet, request } from "../support/fleet.ts";
 
 const TRACE = "0af7651916cd43dd8448eb211c80319c";
 const CLIENT_SPAN = "b7ad6b7169203331";

@@ -6,7 +6,8 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import type { Report } from "../../agent/audit/report.ts";
 import type { Verification } from "../../agent/audit/verify.ts";
 import type { PolicyDetail, Verdict } from "../../observe/contract.ts";
-import { type AgentProcess, eventually, get } from "../integration/fleet.ts";
+import { type AgentProcess, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { blockUnder, commandsUnder, SecuredMesh } from "./secured-mesh.ts";
 
 const mesh = new SecuredMesh();

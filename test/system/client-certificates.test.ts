@@ -7,15 +7,10 @@ import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "../integration/example-certificate.ts";
-import {
-  type AgentProcess,
-  eventually,
-  Fleet,
-  freePort,
-  get,
-  request,
-} from "../integration/fleet.ts";
 import { externalHost, gateway, objectOf, withSpec } from "../policies/review/objects.ts";
+import { type AgentProcess, Fleet, get, request } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
+import { freePort } from "../support/ports.ts";
 
 const fleet = new Fleet();
 const file = (name: string) => join(fleet.directory, name);

@@ -1,7 +1,8 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { eventually, Fleet } from "../integration/fleet.ts";
+import { Fleet } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 
 it("a copy of an agent stops with a clear message, even if the original has just started", {
   timeout: 240_000,

@@ -15,8 +15,9 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import manifest from "../../package.json" with { type: "json" };
-import { type AgentProcess, eventually, Fleet } from "../integration/fleet.ts";
 import { brokenLinks } from "../packaging/links.ts";
+import { type AgentProcess, Fleet } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { DebianHost, obstacle } from "./debian-host.ts";
 import type { LoadReport } from "./load.ts";
 

@@ -6,15 +6,10 @@ import * as http2 from "node:http2";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import {
-  type AgentProcess,
-  eventually,
-  Fleet,
-  freePort,
-  get,
-  request,
-} from "../integration/fleet.ts";
 import { isMissing } from "../programs/programs.ts";
+import { type AgentProcess, Fleet, get, request } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
+import { freePort } from "../support/ports.ts";
 
 const fleet = new Fleet();
 const file = (name: string) => join(fleet.directory, name);

@@ -2,14 +2,14 @@
  * Agents with the default addresses, each on a host of its own: a network namespace with its own
  * /etc/hosts, joined to the others by a bridge. The hosts start without an address.
  */
-import { type ChildProcess, execFile, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFile, execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { type AgentProcess, CLI, eventually, Fleet } from "../integration/fleet.ts";
+import { type AgentProcess, CLI, Fleet } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 
 const PASSPHRASE = { GRAPEVINE_CA_PASSPHRASE: "" };
-const START_MS_MAX = 60_000;
 const SERVICE = `require("node:http").createServer(({ url, headers }, response) =>
   response.end(url === "/caller" ? headers["x-forwarded-for"] : "hello"))
   .listen(8080, "127.0.0.1", () => console.log("ready"))`;
@@ -24,7 +24,6 @@ export class Hosts implements AsyncDisposable {
   readonly fleet = new Fleet();
   readonly #prefix = `gvhosts${process.pid}-${++networks}`;
   readonly #made: string[] = [];
-  readonly #children: ChildProcess[] = [];
   #authority: Promise<unknown> | undefined;
 
   constructor(...names: readonly string[]) {
@@ -129,37 +128,21 @@ export class Hosts implements AsyncDisposable {
     read: () => Promise<string>,
     holds: (text: string) => boolean,
   ) {
-    let pauseMs = 0;
-    const slowly = async () => {
-      await new Promise((resolve) => setTimeout(resolve, pauseMs));
-      pauseMs = 250;
-      return await read();
-    };
-    return (await eventually(what, ms, slowly, holds)).value;
+    return (await eventually(what, ms, read, holds, 250)).value;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const child of this.#children) child.kill("SIGKILL");
-    for (const network of this.#made) execFileSync("ip", ["netns", "del", network]);
     await this.fleet[Symbol.asyncDispose]();
+    for (const network of this.#made) execFileSync("ip", ["netns", "del", network]);
   }
 
   /** Starts Node on a host; resolves on its first output. */
-  #spawn(host: string, ...args: readonly string[]): Promise<ChildProcess> {
+  async #spawn(host: string, ...args: readonly string[]): Promise<ChildProcess> {
     const shell = ["sh", "-c", `${MOUNT} && exec "$@"`, this.fleet.directory];
-    const command = ["netns", "exec", this.#network(host), ...shell, process.execPath, ...args];
-    const child = spawn("ip", command, { stdio: ["ignore", "pipe", "pipe"] });
-    this.#children.push(child);
-    let log = "";
-    child.stderr.on("data", (text: Buffer) => {
-      log += text;
-    });
-    return new Promise((resolve, reject) => {
-      const fail = () => reject(new Error(`${host} has not started:\n${log}`));
-      setTimeout(fail, START_MS_MAX).unref();
-      child.once("exit", fail);
-      child.stdout.once("data", () => resolve(child));
-    });
+    const within = ["ip", "netns", "exec", this.#network(host), ...shell];
+    const launched = this.fleet.launch([...within, process.execPath, ...args]);
+    await launched.printed(/^.|\n/);
+    return launched.child;
   }
 
   #network(host: string): string {

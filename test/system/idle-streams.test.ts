@@ -4,7 +4,7 @@ import { Workplace } from "../../bench/harness/processes.ts";
 import { Crowd } from "../../bench/idle/crowd.ts";
 import { CrowdedMesh } from "../core/crowded-mesh.ts";
 import { AgentPair } from "../integration/agent-pair.ts";
-import { request } from "../integration/fleet.ts";
+import { request } from "../support/fleet.ts";
 
 it.each(["0", "2"])("15,000 on real sockets, with %s data threads", async (threads) => {
   await using place = new Workplace();

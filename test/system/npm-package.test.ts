@@ -20,8 +20,8 @@ import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { privateBytes } from "../../bench/harness/processes.ts";
 import manifest from "../../package.json" with { type: "json" };
-import { Fleet, get } from "../integration/fleet.ts";
 import { brokenLinks } from "../packaging/links.ts";
+import { Fleet, get } from "../support/fleet.ts";
 
 const CHECKOUT = fileURLToPath(new URL("../..", import.meta.url));
 const TARBALL = join(CHECKOUT, `build/grapevine-${manifest.version}.tgz`);

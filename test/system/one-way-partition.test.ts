@@ -5,7 +5,8 @@
 import { join } from "node:path";
 import { expect, it } from "vitest";
 import { Lan } from "../../bench/membership/lan.ts";
-import { type AgentProcess, eventually, Fleet } from "../integration/fleet.ts";
+import { type AgentProcess, Fleet } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 
 const PASSPHRASE = { GRAPEVINE_CA_PASSPHRASE: "correct horse" };
 const TOLD_WITHIN_MS = 30_000;

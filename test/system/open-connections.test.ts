@@ -5,7 +5,9 @@ import * as http2 from "node:http2";
 import * as net from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type AgentProcess, eventually, Fleet, freePort } from "../integration/fleet.ts";
+import { type AgentProcess, Fleet } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
+import { freePort } from "../support/ports.ts";
 
 const DRAIN_MS = 1_500;
 const GATEWAY_API = "gateway.networking.k8s.io/v1";

@@ -6,9 +6,11 @@ import { beforeAll, expect, it } from "vitest";
 import { connect, defineActor, withOptions } from "../../index.ts";
 import { MESH_RELEASES } from "../compatibility/releases.ts";
 import { setup as buildReleases } from "../compatibility/setup/main.ts";
-import { type AgentProcess, eventually, Fleet, freePort, get } from "../integration/fleet.ts";
 import { Prometheus, shippedAlerts } from "../integration/prometheus.ts";
 import { isMissing } from "../programs/programs.ts";
+import { type AgentProcess, Fleet, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
+import { freePort } from "../support/ports.ts";
 import { forgerOf } from "./forger.ts";
 import { OPERATOR, TrustedHosts } from "./trusted-hosts.ts";
 

@@ -2,7 +2,8 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
 import type { ObjectHistory } from "../../agent/observe/policy-versions.ts";
 import type { Change, PolicyDetail, Timeline, Verdict } from "../../observe/contract.ts";
-import { type AgentProcess, eventually, get } from "../integration/fleet.ts";
+import { type AgentProcess, get } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
 import { commandsUnder, SecuredMesh } from "./secured-mesh.ts";
 
 const mesh = new SecuredMesh();

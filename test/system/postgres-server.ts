@@ -8,21 +8,13 @@ import {
   realpathSync,
   rmSync,
 } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import pg from "pg";
-import { eventually } from "../integration/fleet.ts";
 import { findProgram } from "../programs/programs.ts";
-
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
-}
+import { eventually } from "../support/polling.ts";
+import { freePort } from "../support/ports.ts";
 
 /** The server refuses to run as root. */
 export function account(): { uid?: number; gid?: number } {

@@ -9,14 +9,9 @@ import { gunzipSync } from "node:zlib";
 import { expect, it } from "vitest";
 import { parse } from "yaml";
 import { connect, defineActor, tell, withOptions } from "../../index.ts";
-import {
-  type AgentProcess,
-  eventually,
-  Fleet,
-  freePort,
-  get,
-  request,
-} from "../integration/fleet.ts";
+import { type AgentProcess, Fleet, get, request } from "../support/fleet.ts";
+import { eventually } from "../support/polling.ts";
+import { freePort } from "../support/ports.ts";
 
 const PATIENT = { timeout: 30_000, interval: 100 };
 const GUIDE = readFileSync(new URL("../../docs/guides/privacy.md", import.meta.url), "utf8");

@@ -6,8 +6,8 @@ import { Mesh } from "../../rehearsal/mesh.ts";
 import { playForReal } from "../../rehearsal/real/play.ts";
 import { grapevine } from "../cli/terminal.ts";
 import { SHOP, startShop, TILL_LAYOUT } from "../fidelity/real-shop.ts";
-import { Fleet } from "../integration/fleet.ts";
 import { orderOf } from "../rehearsal/fixture.ts";
+import { Fleet } from "../support/fleet.ts";
 
 it("a real shop is captured without its paths and headers, and can be rehearsed", async () => {
   await using fleet = new Fleet();

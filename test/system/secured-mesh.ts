@@ -1,7 +1,7 @@
 /** Agents with real certificates, and the commands of a page of the manual. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type AgentProcess, type CommandResult, Fleet } from "../integration/fleet.ts";
+import { type AgentProcess, type CommandResult, Fleet } from "../support/fleet.ts";
 
 const PASSPHRASE = { GRAPEVINE_CA_PASSPHRASE: "correct horse" };
 /** Words of the manual's commands that name a file. */

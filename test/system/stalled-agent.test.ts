@@ -2,8 +2,8 @@
 import { Agent } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { Fleet, request } from "../integration/fleet.ts";
 import { INSPECTED, Inspector } from "../integration/inspector.ts";
+import { Fleet, request } from "../support/fleet.ts";
 
 /** Longer than Node keeps an idle connection. */
 const STALL = "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 7_000)";

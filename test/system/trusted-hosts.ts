@@ -1,9 +1,3 @@
-/**
- * Hosts with real identities, and an operator's machine. Each host has a loopback address of its own, so
- * that it returns on the same ports after a restart, and is configured by variables, so that commands
- * can be written as in the manual. All of them share one folder, which stands for copying files.
- */
-import { type ChildProcess, spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +5,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeStatus } from "../../agent/api/node.ts";
 import type { Verdict } from "../../observe/contract.ts";
 import { grapevine } from "../cli/terminal.ts";
-import { CLI, eventually, Fleet, request } from "../integration/fleet.ts";
+import { CLI, Fleet, request } from "../support/fleet.ts";
+import type { Launched } from "../support/launched.ts";
+import { eventually } from "../support/polling.ts";
 
 /** For conditions that hold within seconds on an idle machine. */
 const PATIENCE_MS = 120_000;
@@ -23,12 +19,6 @@ export interface Output {
   /** Standard output, and then standard error. */
   readonly text: string;
   readonly stdout: string;
-}
-
-interface Running {
-  readonly child: ChildProcess;
-  readonly exited: Promise<Output>;
-  readonly output: { stdout: string; stderr: string };
 }
 
 export interface Member {
@@ -43,8 +33,8 @@ export class TrustedHosts implements AsyncDisposable {
   readonly #fleet = new Fleet();
   readonly #network = `127.${randomInt(80, 250)}.${randomInt(256)}`;
   readonly #numbers = new Map<string, number>();
-  readonly #agents = new Map<string, Running>();
-  readonly #processes = new Set<Running>();
+  readonly #agents = new Map<string, Launched>();
+  #isDisposed = false;
 
   pathOf(name: string): string {
     return join(this.#fleet.directory, name);
@@ -82,14 +72,19 @@ export class TrustedHosts implements AsyncDisposable {
     env: Record<string, string> = {},
     cli = CLI,
   ): Promise<Output | undefined> {
-    const running = this.#spawn(host, `agent ${args}`, env, cli);
-    this.#agents.set(host, running);
-    const ready = new Promise<undefined>((resolve) => {
-      running.child.stdout?.on("data", () => {
-        if (running.output.stdout.includes("grapevine agent ready")) resolve(undefined);
-      });
+    const agent = this.#fleet.launch([process.execPath, cli, "agent", ...wordsOf(args)], {
+      cwd: this.#fleet.directory,
+      env: { ...this.#settingsOf(host), ...env },
     });
-    return await Promise.race([ready, running.exited]);
+    this.#agents.set(host, agent);
+    return await agent.ready().then(
+      () => undefined,
+      () => ({
+        code: agent.child.exitCode,
+        text: agent.stdout + agent.stderr,
+        stdout: agent.stdout,
+      }),
+    );
   }
 
   async start(...launch: Parameters<TrustedHosts["launch"]>): Promise<void> {
@@ -103,12 +98,12 @@ export class TrustedHosts implements AsyncDisposable {
   }
 
   async exitOf(host: string): Promise<void> {
-    await this.#agents.get(host)?.exited;
+    await this.#agents.get(host)?.closed;
   }
 
   /** Of the agent's latest start. */
   logOf(host: string): string {
-    return this.#agents.get(host)?.output.stderr ?? "";
+    return this.#agents.get(host)?.stderr ?? "";
   }
 
   /** Signs the host's request with these flags, and starts its agent. */
@@ -179,7 +174,7 @@ export class TrustedHosts implements AsyncDisposable {
         const result = await this.call(host);
         results[result] = (results[result] ?? 0) + 1;
         await sleep(10);
-      } while (!isOver && this.#processes.size > 0);
+      } while (!isOver && !this.#isDisposed);
     });
     return async () => {
       isOver = true;
@@ -189,9 +184,7 @@ export class TrustedHosts implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const all = [...this.#processes];
-    for (const { child } of all) child.kill("SIGKILL");
-    await Promise.all(all.map(({ exited }) => exited));
+    this.#isDisposed = true;
     await this.#fleet[Symbol.asyncDispose]();
   }
 
@@ -216,34 +209,11 @@ export class TrustedHosts implements AsyncDisposable {
       NO_COLOR: "1",
     };
   }
-
-  #spawn(host: string, line: string, env: Record<string, string>, cli: string): Running {
-    const child = spawn(process.execPath, [cli, ...wordsOf(line)], {
-      cwd: this.#fleet.directory,
-      env: { ...process.env, ...this.#settingsOf(host), ...env },
-      stdio: ["ignore", "pipe", "pipe"],
-    });
-    const output = { stdout: "", stderr: "" };
-    for (const stream of ["stdout", "stderr"] as const) {
-      child[stream].setEncoding("utf8").on("data", (text: string) => {
-        output[stream] += text;
-      });
-    }
-    const exited = new Promise<Output>((resolve) =>
-      child.once("close", (code) => {
-        this.#processes.delete(running);
-        resolve({ code, text: output.stdout + output.stderr, stdout: output.stdout });
-      }),
-    );
-    const running: Running = { child, exited, output };
-    this.#processes.add(running);
-    return running;
-  }
 }
 
 /** Single quotes are removed, as by a shell. */
 function wordsOf(line: string): string[] {
-  return line.replaceAll("'", "").trim().split(/\s+/);
+  return line.replaceAll("'", "").match(/\S+/g) ?? [];
 }
 
 export async function until<Value>(
@@ -251,9 +221,5 @@ export async function until<Value>(
   ask: () => Promise<Value> | Value,
   isRight: (value: Value) => boolean,
 ): Promise<Value> {
-  const paced = async () => {
-    await sleep(80);
-    return await ask();
-  };
-  return (await eventually(what, PATIENCE_MS, paced, isRight)).value;
+  return (await eventually(what, PATIENCE_MS, ask, isRight, 100)).value;
 }

@@ -228,10 +228,14 @@ export const plainLiterals: Rule = (files) =>
 const ENTRY_POINTS = new Set([
   ...["index.ts", "testing/index.ts", "agent/daemon.ts", "vitest.config.ts", "dashboard/build.ts"],
   ...["test/integration/actor-host.ts", "test/integration/calling-service.ts"],
-  ...["test/integration/packaged-command.ts", "test/fidelity/shop.ts"],
+  ...[
+    "test/support/packaged-command.ts",
+    "test/support/seed-properties.ts",
+    "test/fidelity/shop.ts",
+  ],
   ...["test/programs/install.ts", "test/programs/report.ts"],
   ...["test/transport/loop/ending-threads.ts", "transport/storage/writer-thread.ts"],
-  ...["transport/actor-store/sqlite-thread.ts"],
+  ...["transport/actor-store/sqlite-thread.ts", "rehearsal/real/stand-in.ts"],
 ]);
 const isEntryPoint = (path: string) => ENTRY_POINTS.has(path) || /\bmain\.tsx?$/.test(path);
 

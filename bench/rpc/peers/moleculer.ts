@@ -3,7 +3,7 @@
  * discovery.
  */
 import { ServiceBroker, Transporters } from "moleculer";
-import { freePort } from "../../harness/processes.ts";
+import { freePort } from "../../../test/support/ports.ts";
 import { type Caller, marked, type RpcPeer } from "../caller.ts";
 
 const SERVER = "server";

@@ -5,7 +5,7 @@ import { MetricsRegistry } from "../../../agent/telemetry/metrics.ts";
 import { issueCertificate } from "../../../core/trust/certificate.ts";
 import type { NodeIdentity } from "../../../transport/identity/node-identity.ts";
 import { KeySigner, newSeed } from "../../../transport/identity/signing.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const DAY_MS = 86_400_000;
 const signer = new KeySigner(newSeed());

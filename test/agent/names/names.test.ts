@@ -12,6 +12,7 @@ import { Names, type NamesOptions } from "../../../agent/names/names.ts";
 import { PortSurvey } from "../../../agent/names/port-survey.ts";
 import { parseAddressBlock } from "../../../core/dns/address-block.ts";
 import type { InstanceView, MeshView } from "../../../core/view.ts";
+import { freePort } from "../../support/ports.ts";
 import { answerTo, askUdp, portIn, question } from "../../transport/dns/dns-fixture.ts";
 import { portOf, Rig } from "../../transport/http/rig.ts";
 import { instanceView, memberView, meshView } from "../views.ts";
@@ -87,12 +88,6 @@ async function listen(host: string, port = 0): Promise<number> {
   servers.push(server);
   await new Promise<void>((resolve) => server.listen(port, host, resolve));
   return portOf(server);
-}
-
-async function freePort(): Promise<number> {
-  const port = await listen("127.0.0.1");
-  await closeLast();
-  return port;
 }
 
 async function closeLast(): Promise<void> {

@@ -5,7 +5,7 @@ import { GrapevineError } from "../../../core/errors.ts";
 import { Records } from "../../../core/records.ts";
 import { decodeQuestion } from "../../../observe/report.ts";
 import { failedRequest } from "../../observe/sightings.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 import { memberView, meshView, nodeId } from "../views.ts";
 
 const NAMES = ["fra-1", "fra-2", "ams-1"];

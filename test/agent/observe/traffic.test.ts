@@ -3,7 +3,7 @@ import type { SocketOwners } from "../../../agent/observe/socket-owners.ts";
 import { Traffic } from "../../../agent/observe/traffic.ts";
 import type { Recorded } from "../../../core/records.ts";
 import { CLIENTS, History } from "../../../observe/history.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 import { decisionRecord } from "../telemetry/record.ts";
 
 /** Finds the service on port 50000 after `lookMs`. */

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { Maintenance } from "../../../agent/registrations/maintenance.ts";
 import { serviceKey } from "../../../core/names.ts";
 import type { InstanceEntry } from "../../../membership/directory/document.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const WEB = serviceKey("default", "web");
 const entry = (id: string, tags: Readonly<Record<string, string>> = {}): InstanceEntry => ({

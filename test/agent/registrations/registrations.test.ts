@@ -9,7 +9,7 @@ import { serviceKey } from "../../../core/names.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type { InstanceEntry } from "../../../membership/directory/document.ts";
 import { validateOwnContent } from "../../../membership/directory/document-codec.ts";
-import { settle, VirtualClock } from "../../virtual-clock.ts";
+import { settle, VirtualClock } from "../../support/virtual-clock.ts";
 
 /** A store whose writes complete on `flush`, and that survives the agent. */
 class MemoryDisk {

@@ -5,7 +5,7 @@ import { createAccessLog } from "../../../agent/telemetry/access-log.ts";
 import type { LogThreshold } from "../../../agent/telemetry/log.ts";
 import { Log } from "../../../agent/telemetry/log.ts";
 import { readableLine } from "../../../agent/telemetry/log-line.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 import { decisionRecord } from "./record.ts";
 
 function setUp(level: LogThreshold = "info", readable = false) {

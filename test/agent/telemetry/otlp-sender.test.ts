@@ -5,7 +5,7 @@ import type { Answer, Collector } from "../../../agent/telemetry/otlp/collector.
 import { GrpcCollector } from "../../../agent/telemetry/otlp/grpc.ts";
 import { HttpCollector } from "../../../agent/telemetry/otlp/http.ts";
 import { Sender } from "../../../agent/telemetry/otlp/sender.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const AWAY: Answer = { outcome: "away", why: "it is busy" };
 

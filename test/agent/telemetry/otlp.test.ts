@@ -8,7 +8,7 @@ import { MetricsRegistry } from "../../../agent/telemetry/metrics.ts";
 import { Exporter } from "../../../agent/telemetry/otlp/exporter.ts";
 import type { DecisionRecord } from "../../../core/record.ts";
 import { failedRequest, TRACE } from "../../observe/sightings.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 /** What the tests look at. */
 interface Body {

@@ -6,7 +6,7 @@ import type { DecisionRecord } from "../../../core/record.ts";
 import { isOrdinary } from "../../../core/record-rows.ts";
 import type { TraceId } from "../../../core/trace.ts";
 import type { Millis, NodeId, ServiceKey } from "../../../core/types.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 import { decisionRecord } from "../telemetry/record.ts";
 
 it("a single request is reported soon, and many are in batches", () => {

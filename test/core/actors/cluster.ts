@@ -17,7 +17,7 @@ import type { Millis } from "../../../core/types.ts";
 import type { InstanceView, MeshView } from "../../../core/view.ts";
 import { createRoutingPolicies } from "../../../policies/routing.ts";
 import { instanceView, memberView, meshView, nodeId } from "../../agent/views.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const LATENCY_MS = 1;
 

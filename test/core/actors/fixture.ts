@@ -8,7 +8,7 @@ import { PromiseCall } from "../../../core/actors/promise-call.ts";
 import type { ActorStore } from "../../../core/actors/store/contract.ts";
 import type { GrapevineError } from "../../../core/errors.ts";
 import { SeededRandom } from "../../../core/random.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 export interface FixtureOptions extends Partial<ActorHostOptions> {
   readonly clock?: VirtualClock;

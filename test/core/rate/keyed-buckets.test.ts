@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { KeyedBuckets } from "../../../core/rate/keyed-buckets.ts";
-import { heapUsed } from "../../heap-used.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { heapUsed } from "../../support/heap-used.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const KEYS_MAX = 10_000;
 

@@ -5,7 +5,7 @@ import { readParsedRequest } from "../../../core/http/parsed-request.ts";
 import { destinationOf } from "../../../core/outbound/destination.ts";
 import { draftRecord } from "../../../core/router/draft-record.ts";
 import type { WallMillis } from "../../../core/types.ts";
-import { heapUsed } from "../../heap-used.ts";
+import { heapUsed } from "../../support/heap-used.ts";
 
 const HEAD_BYTES = 60_000;
 const REQUESTS = 400;

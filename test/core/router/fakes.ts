@@ -17,7 +17,7 @@ import {
 } from "../../../core/view.ts";
 import { leaversAfter } from "../../../membership/view.ts";
 
-export { VirtualClock } from "../../virtual-clock.ts";
+export { VirtualClock } from "../../support/virtual-clock.ts";
 
 /** Records each event as a line. Events after the end or during `open` are errors. */
 export class NotingObserver implements ExchangeObserver {

@@ -3,7 +3,7 @@ import { SeededRandom } from "../../../core/random.ts";
 import { Services } from "../../../core/router/services.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import { createRoutingPolicies } from "../../../policies/routing.ts";
-import { isRetained } from "../../garbage.ts";
+import { isRetained } from "../../support/garbage.ts";
 import { instance, meshView } from "./fakes.ts";
 
 const key = "default/web" as ServiceKey;

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { type PacedStream, Pacer } from "../../../core/stream/pacer.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const KIB = 1_024;
 

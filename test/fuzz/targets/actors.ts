@@ -30,7 +30,7 @@ import {
 } from "../../../core/actors/wire.ts";
 import { encode } from "../../../core/codec.ts";
 import type { NodeId, ServiceKey } from "../../../core/types.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 import { type FuzzTarget, holds, same } from "../target.ts";
 
 const service = "default/actor--counter" as ServiceKey;

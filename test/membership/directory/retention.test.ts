@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { Statement } from "../../../membership/directory/document-codec.ts";
 import { FingerprintTree } from "../../../membership/directory/fingerprint-tree.ts";
-import { isRetained } from "../../garbage.ts";
+import { isRetained } from "../../support/garbage.ts";
 import { nodeId } from "./directory-mesh.ts";
 
 it("the directory's tree lets go of statements that were replaced", async () => {

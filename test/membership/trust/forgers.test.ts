@@ -3,7 +3,7 @@ import type { ControlListener } from "../../../core/seams.ts";
 import type { NodeId } from "../../../core/types.ts";
 import { Forgers } from "../../../membership/trust/forgers.ts";
 import { interceptControl, type TrustListener } from "../../../membership/trust/transport.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 const [FORGER, HONEST] = ["forger", "honest"] as [NodeId, NodeId];
 

@@ -21,7 +21,7 @@ import {
   type TrustLoopOptions,
 } from "../../../membership/trust/trust-loop.ts";
 import { memberView } from "../../agent/views.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 
 export const MINUTE_MS = 60_000;
 const trustDomain = "example.org";

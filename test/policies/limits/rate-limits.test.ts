@@ -4,7 +4,7 @@ import { SeededRandom } from "../../../core/random.ts";
 import type { NodeId } from "../../../core/types.ts";
 import { LimitExchange } from "../../../policies/limits/exchange.ts";
 import { RateLimits } from "../../../policies/limits/rate-limits.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 import { arrival, rateLimit, SERVICE } from "./limited-service.ts";
 
 /** The only agent that serves the service. */

@@ -4,7 +4,7 @@ import { SeededRandom } from "../../../core/random.ts";
 import type { Millis, NodeId } from "../../../core/types.ts";
 import { type ExchangeOptions, LimitExchange } from "../../../policies/limits/exchange.ts";
 import { RateLimits } from "../../../policies/limits/rate-limits.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 import { arrival, rateLimit } from "./limited-service.ts";
 
 export interface World {

@@ -9,7 +9,7 @@ import {
   PublishedPortions,
   PublishingPortions,
 } from "../../../policies/limits/thread-portions.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 import { arrival, rateLimit, SERVICE } from "./limited-service.ts";
 
 /** `part`: the agent's part of each limit, as it was negotiated with other agents. */

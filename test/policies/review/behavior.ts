@@ -16,7 +16,7 @@ import { LimitExchange } from "../../../policies/limits/exchange.ts";
 import { RateLimits } from "../../../policies/limits/rate-limits.ts";
 import { SettingsTable } from "../../../policies/services/settings.ts";
 import { type MeshFacts, statusOf } from "../../../policies/status.ts";
-import { VirtualClock } from "../../virtual-clock.ts";
+import { VirtualClock } from "../../support/virtual-clock.ts";
 import { arrival } from "../limits/limited-service.ts";
 import { dataPolicies } from "../privacy/fixture.ts";
 import { ORDERS, request, routing } from "../routes/fixture.ts";

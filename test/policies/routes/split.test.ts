@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../../core/random.ts";
 import { CompiledRouting } from "../../../policies/routes/routing.ts";
-import { seeds } from "../../seeds.ts";
+import { seeds } from "../../support/seeds.ts";
 import { forwarded, route } from "./fixture.ts";
 
 /** For each request in turn: the index of its backend, and whether it was copied. */

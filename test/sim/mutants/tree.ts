@@ -3,23 +3,12 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { sourceFolders } from "../../support/source-folders.ts";
 import { applyHunks, type FilePatch } from "./patch.ts";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
-/** Everything that the command line depends on. */
-const COPIED = [
-  "agent",
-  "cli",
-  "core",
-  "lab",
-  "membership",
-  "node",
-  "observe",
-  "policies",
-  "sim",
-  "testing",
-  "transport",
-];
+/** The command line depends on none of these. */
+const UNUSED = ["bench", "examples", "packaging", "test"];
 const ALONE = ["index.ts", "package.json", "tsconfig.json"];
 
 export interface Tree {
@@ -32,7 +21,8 @@ export function createTree(files: readonly FilePatch[]): Tree {
   const root = mkdtempSync(join(tmpdir(), "grapevine-mutant-"));
   const remove = () => rmSync(root, { recursive: true, force: true });
   try {
-    for (const name of [...COPIED, ...ALONE]) {
+    const folders = sourceFolders(ROOT).filter((name) => !UNUSED.includes(name));
+    for (const name of [...folders, ...ALONE]) {
       cpSync(join(ROOT, name), join(root, name), { recursive: true });
     }
     symlinkSync(join(ROOT, "node_modules"), join(root, "node_modules"), "dir");

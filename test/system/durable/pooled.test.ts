@@ -1,10 +1,11 @@
 import { once } from "node:events";
 import { expect, it } from "vitest";
 import { connect } from "../../../index.ts";
-import { Fleet } from "../../integration/fleet.ts";
 import { isMissing } from "../../programs/programs.ts";
+import { Fleet } from "../../support/fleet.ts";
+import { freePort } from "../../support/ports.ts";
 import { startPgBouncer } from "../pgbouncer.ts";
-import { freePort, PostgresServer } from "../postgres-server.ts";
+import { PostgresServer } from "../postgres-server.ts";
 import { Hosts, PATIENTLY, payDuring, TIMEOUT_MS } from "./hosts.ts";
 
 it.skipIf(isMissing("postgres", "pgbouncer"))(

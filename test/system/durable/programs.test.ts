@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { expect, it } from "vitest";
 import { type ActorReferences, connect, withOptions } from "../../../index.ts";
-import { Fleet } from "../../integration/fleet.ts";
+import { Fleet } from "../../support/fleet.ts";
 import { Hosts, PATIENTLY, TIMEOUT_MS } from "./hosts.ts";
 
 /** The types of the actors are in files that the tests write. */

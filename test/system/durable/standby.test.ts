@@ -8,10 +8,11 @@ import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type ActorReferences, createNode, defineActor, withOptions } from "../../../index.ts";
 import { grapevine } from "../../cli/terminal.ts";
-import { Fleet } from "../../integration/fleet.ts";
 import { isMissing } from "../../programs/programs.ts";
+import { Fleet } from "../../support/fleet.ts";
+import { freePort } from "../../support/ports.ts";
 import { startPgBouncer } from "../pgbouncer.ts";
-import { freePort, PostgresServer } from "../postgres-server.ts";
+import { PostgresServer } from "../postgres-server.ts";
 import { ServerAddress } from "../server-address.ts";
 import { PATIENTLY } from "./hosts.ts";
 

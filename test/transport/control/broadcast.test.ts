@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { bytes, connect, startNode, stopNodes, until } from "./cluster.ts";
+import { until } from "../../support/polling.ts";
+import { bytes, connect, startNode, stopNodes } from "./cluster.ts";
 
 afterEach(stopNodes);
 
@@ -11,16 +12,14 @@ describe("broadcast", () => {
     for (let index = 1; index < nodes.length; index += 1) {
       await connect(nodes[index - 1] as (typeof nodes)[0], nodes[index] as (typeof nodes)[0]);
     }
-    await until("all know their neighbours' topics", () =>
+    await until(() =>
       nodes.every(
         (node, index) =>
           node.transport.snapshot().subscribers["documents"] === (index % 4 === 0 ? 1 : 2),
       ),
     );
     nodes[0]?.transport.publish("documents", bytes("to all"));
-    await until("all have it", () =>
-      nodes.slice(1).every((node) => node.events.published.length === 1),
-    );
+    await until(() => nodes.slice(1).every((node) => node.events.published.length === 1));
     expect(nodes[0]?.events.published).toEqual([]);
     expect(nodes[4]?.events.published[0]).toMatchObject({
       topic: "documents",
@@ -34,9 +33,9 @@ describe("broadcast", () => {
     b.events.verdict = "ignore";
     await connect(a, b);
     await connect(b, c);
-    await until("topics", () => b.transport.snapshot().subscribers["documents"] === 2);
+    await until(() => b.transport.snapshot().subscribers["documents"] === 2);
     a.transport.publish("documents", bytes("bad"));
-    await until("b judged it", () => b.events.published.length === 1);
+    await until(() => b.events.published.length === 1);
     await pause(200);
     expect(c.events.published).toEqual([]);
   });
@@ -56,11 +55,11 @@ describe("broadcast", () => {
     ];
     await connect(a, b);
     for (let index = 0; index < 3; index += 1) a.transport.dial(b.transport.address, undefined);
-    await until("surplus connections came and went", () => a.events.connected.length === 4);
-    await until("three remain", () => b.transport.snapshot().connections.length === 3);
+    await until(() => a.events.connected.length === 4);
+    await until(() => b.transport.snapshot().connections.length === 3);
     // What is published before the streams are repaired is lost.
     let published = 0;
-    await until("both receive messages", () => {
+    await until(() => {
       published += 1;
       a.transport.publish("documents", bytes(`after ${published}`));
       b.transport.publish("documents", bytes(`back ${published}`));

@@ -13,6 +13,7 @@ import type {
 import { createControlTransport } from "../../../transport/control/control-transport.ts";
 import type { NodeIdentity } from "../../../transport/identity/node-identity.ts";
 import { KeySigner, KeyVerifier, newSeed } from "../../../transport/identity/signing.ts";
+import { until } from "../../support/polling.ts";
 
 const verifier = new KeyVerifier();
 const running = new Set<RunningControlTransport>();
@@ -118,19 +119,9 @@ export async function stopNodes(): Promise<void> {
   running.clear();
 }
 
-/** Waits for a condition; `text` describes it in the error. */
-export async function until(what: string, holds: () => boolean, msMax = 20_000): Promise<void> {
-  const end = performance.now() + msMax;
-  while (!holds()) {
-    if (performance.now() > end) throw new Error(`not within ${msMax} ms: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-}
-
 export async function connect(dialer: TestNode, target: TestNode): Promise<void> {
   dialer.transport.dial(target.transport.address, undefined);
   await until(
-    `${dialer.identity.name} and ${target.identity.name} are connected`,
     () => dialer.transport.isConnected(target.id) && target.transport.isConnected(dialer.id),
   );
 }

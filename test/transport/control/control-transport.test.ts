@@ -3,7 +3,8 @@ import { afterEach, describe, expect, it } from "vitest";
 import { issueCertificate } from "../../../core/trust/certificate.ts";
 import { isOwnAddress, parseHostPort } from "../../../transport/addresses.ts";
 import { KeySigner, newSeed } from "../../../transport/identity/signing.ts";
-import { authority, bytes, connect, startNode, stopNodes, testIdentity, until } from "./cluster.ts";
+import { until } from "../../support/polling.ts";
+import { authority, bytes, connect, startNode, stopNodes, testIdentity } from "./cluster.ts";
 
 afterEach(stopNodes);
 
@@ -14,20 +15,14 @@ describe("two agents", () => {
   it("connect, and send packets in order in both directions", async () => {
     const [a, b] = [await startNode("a"), await startNode("b")];
     a.transport.dial(b.transport.address, b.id);
-    await until(
-      "both connected",
-      () => a.transport.isConnected(b.id) && b.transport.isConnected(a.id),
-    );
+    await until(() => a.transport.isConnected(b.id) && b.transport.isConnected(a.id));
     expect(a.events.connected).toEqual([{ peer: b.id, address: b.transport.address }]);
     expect(b.events.connected).toEqual([{ peer: a.id, address: undefined }]);
     for (let index = 0; index < 200; index += 1) {
       a.transport.send(b.id, bytes(`a${index}`));
       b.transport.send(a.id, bytes(`b${index}`));
     }
-    await until(
-      "all arrived",
-      () => a.events.packets.length === 200 && b.events.packets.length === 200,
-    );
+    await until(() => a.events.packets.length === 200 && b.events.packets.length === 200);
     expect(b.events.packets.map((packet) => packet.text)).toEqual(
       Array.from({ length: 200 }, (_, i) => `a${i}`),
     );
@@ -41,7 +36,7 @@ describe("two agents", () => {
     await connect(a, b);
     const big = new Uint8Array(1024 * 1024).fill(65);
     for (let index = 0; index < 3; index += 1) a.transport.send(b.id, big);
-    await until("three big packets", () => b.events.packets.length === 3);
+    await until(() => b.events.packets.length === 3);
     expect(b.events.packets.map((packet) => packet.bytes)).toEqual([
       big.length,
       big.length,
@@ -55,11 +50,9 @@ describe("two agents", () => {
     for (let index = 0; index < 12; index += 1)
       a.transport.send(b.id, new Uint8Array(1024 * 1024).fill(65 + index));
     expect(a.transport.snapshot().connections[0]?.queuedBytes).toBeLessThanOrEqual(4 * 1024 * 1024);
-    await until("the newest arrives", () => b.events.packets.at(-1)?.text.startsWith("L") === true);
+    await until(() => b.events.packets.at(-1)?.text.startsWith("L") === true);
     expect(b.events.packets.length).toBeLessThan(12);
-    await until("the loss is reported", () =>
-      a.events.reports.some((event) => event.kind === "packets_dropped"),
-    );
+    await until(() => a.events.reports.some((event) => event.kind === "packets_dropped"));
   });
 
   it("never call the listener re-entrantly", async () => {
@@ -67,10 +60,7 @@ describe("two agents", () => {
     await connect(a, b);
     a.transport.hangUp(b.id);
     expect(a.events.disconnected).toEqual([]);
-    await until(
-      "both know",
-      () => a.events.disconnected.length === 1 && b.events.disconnected.length === 1,
-    );
+    await until(() => a.events.disconnected.length === 1 && b.events.disconnected.length === 1);
     expect(a.events.disconnected[0]?.reason.kind).toBe("closed");
     expect(b.events.disconnected[0]?.reason).toEqual({
       kind: "closed",
@@ -85,7 +75,7 @@ describe("two agents", () => {
     await connect(c, a);
     await b.transport.stop();
     await c.transport.stop();
-    await until("a knows", () => a.events.disconnected.length === 2);
+    await until(() => a.events.disconnected.length === 2);
     expect(a.events.disconnected.map((event) => event.reason.kind)).toEqual(["closed", "closed"]);
     expect(b.events.disconnected).toEqual([]);
   });
@@ -94,22 +84,16 @@ describe("two agents", () => {
     const [a, b] = [await startNode("a"), await startNode("b")];
     a.transport.dial(b.transport.address, b.id);
     b.transport.dial(a.transport.address, a.id);
-    await until(
-      "dials are over",
-      () => a.transport.snapshot().dialing + b.transport.snapshot().dialing === 0,
-    );
-    await until("connected", () => a.transport.isConnected(b.id) && b.transport.isConnected(a.id));
+    await until(() => a.transport.snapshot().dialing + b.transport.snapshot().dialing === 0);
+    await until(() => a.transport.isConnected(b.id) && b.transport.isConnected(a.id));
     a.transport.send(b.id, bytes("one"));
     b.transport.send(a.id, bytes("two"));
-    await until("packets", () => a.events.packets.length === 1 && b.events.packets.length === 1);
+    await until(() => a.events.packets.length === 1 && b.events.packets.length === 1);
     expect(
       a.events.connected.filter((event) => event.address === undefined).length,
     ).toBeLessThanOrEqual(1);
     a.transport.hangUp(b.id);
-    await until(
-      "over",
-      () => a.events.disconnected.length === 1 && b.events.disconnected.length === 1,
-    );
+    await until(() => a.events.disconnected.length === 1 && b.events.disconnected.length === 1);
     await pause(50);
     expect(a.events.disconnected.length + b.events.disconnected.length).toBe(2);
   });
@@ -119,12 +103,12 @@ describe("two agents", () => {
     await connect(a, b);
     a.transport.dial(b.transport.address, b.id);
     a.transport.dial(b.transport.address, undefined);
-    await until("two more outcomes", () => a.events.connected.length === 3);
+    await until(() => a.events.connected.length === 3);
     expect(b.events.connected.length).toBe(1);
     for (let index = 0; index < 6; index += 1) a.transport.dial(b.transport.address, undefined);
-    await until("six more", () => a.events.connected.length === 9);
-    await until("surplus closed", () => a.transport.snapshot().connections.length <= 3);
-    await until("there too", () => b.transport.snapshot().connections.length <= 3);
+    await until(() => a.events.connected.length === 9);
+    await until(() => a.transport.snapshot().connections.length <= 3);
+    await until(() => b.transport.snapshot().connections.length <= 3);
     expect(a.events.disconnected).toEqual([]);
   });
 
@@ -135,7 +119,7 @@ describe("two agents", () => {
     await connect(a, b);
     const c = await startNode("c");
     c.transport.dial(`localhost:${portOf(a.transport.address)}`, a.id);
-    await until("by name", () => c.transport.isConnected(a.id));
+    await until(() => c.transport.isConnected(a.id));
   });
 });
 
@@ -154,14 +138,14 @@ describe("a peer that is gone", () => {
     await new Promise<void>((resolve) => relay.listen(0, "127.0.0.1", resolve));
     const { port } = relay.address() as net.AddressInfo;
     a.transport.dial(`127.0.0.1:${port}`, b.id);
-    await until("connected", () => a.transport.isConnected(b.id) && b.transport.isConnected(a.id));
+    await until(() => a.transport.isConnected(b.id) && b.transport.isConnected(a.id));
     const cut = performance.now();
     for (const socket of sockets) socket.destroy();
     relay.close();
-    await until("a knows", () => a.events.disconnected.length === 1);
+    await until(() => a.events.disconnected.length === 1);
     expect(a.events.disconnected[0]?.reason.kind).toBe("reset");
     expect((a.events.disconnected[0]?.at ?? 0) - cut).toBeLessThan(2_000);
-    await until("b knows", () => b.events.disconnected[0]?.reason.kind === "reset");
+    await until(() => b.events.disconnected[0]?.reason.kind === "reset");
   });
 
   it("is refused without a timeout on a closed port, and found again after its restart", async () => {
@@ -170,10 +154,10 @@ describe("a peer that is gone", () => {
     const { address } = b.transport;
     await connect(a, b);
     await b.transport.stop();
-    await until("gone", () => a.events.disconnected.length === 1);
+    await until(() => a.events.disconnected.length === 1);
     const started = performance.now();
     a.transport.dial(address, b.id);
-    await until("refused", () => a.events.failed.length === 1);
+    await until(() => a.events.failed.length === 1);
     expect(performance.now() - started).toBeLessThan(2_500);
     expect(a.events.failed[0]).toMatchObject({
       address,
@@ -182,16 +166,16 @@ describe("a peer that is gone", () => {
     });
     const again = await startNode("b", { identity: b.identity, bind: address });
     a.transport.dial(address, b.id);
-    await until("back", () => a.transport.isConnected(b.id));
+    await until(() => a.transport.isConnected(b.id));
     a.transport.send(b.id, bytes("hello again"));
-    await until("heard", () => again.events.packets[0]?.text === "hello again");
+    await until(() => again.events.packets[0]?.text === "hello again");
   });
 
   it("is unreachable under an unknown name or an invalid address", async () => {
     const a = await startNode("a");
     a.transport.dial("no-such-host.invalid:7946", undefined);
     a.transport.dial("nonsense", undefined);
-    await until("both fail", () => a.events.failed.length === 2);
+    await until(() => a.events.failed.length === 2);
     expect(a.events.failed.map((event) => event.reason.kind)).toEqual([
       "unreachable",
       "unreachable",
@@ -205,12 +189,12 @@ describe("a refused peer learns the reason, and so does the refusing side:", () 
     const a = await startNode("a");
     const b = await startNode("b", { identity: testIdentity("b", { trustDomain: "other" }) });
     a.transport.dial(b.transport.address, undefined);
-    await until("a knows", () => a.events.failed.length === 1);
+    await until(() => a.events.failed.length === 1);
     expect(a.events.failed[0]?.reason.kind).toBe("rejected");
     expect(a.events.failed[0]?.reason.detail).toMatch(
       /another trust domain or cluster than "test", or is not a Grapevine agent/,
     );
-    await until("b knows", () => b.events.reports.length === 1);
+    await until(() => b.events.reports.length === 1);
     expect(JSON.stringify(b.events.reports[0])).toMatch(/another trust domain/);
     expect(b.events.connected).toEqual([]);
   });
@@ -223,12 +207,12 @@ describe("a refused peer learns the reason, and so does the refusing side:", () 
     });
     const b = await startNode("b");
     a.transport.dial(b.transport.address, b.id);
-    await until("a knows", () => a.events.failed.length === 1);
+    await until(() => a.events.failed.length === 1);
     expect(a.events.failed[0]?.reason.kind).toBe("rejected");
     expect(a.events.failed[0]?.reason.detail).toMatch(
       /refused this agent: .*not among this node's roots/,
     );
-    await until("b knows", () => b.events.reports.length === 1);
+    await until(() => b.events.reports.length === 1);
     expect(b.events.reports[0]).toMatchObject({
       kind: "handshake_failed",
       peer: a.id,
@@ -245,9 +229,9 @@ describe("a refused peer learns the reason, and so does the refusing side:", () 
     const a = await startNode("a");
     const b = await startNode("b", { identity });
     a.transport.dial(b.transport.address, b.id);
-    await until("a knows", () => a.events.failed.length === 1);
+    await until(() => a.events.failed.length === 1);
     expect(a.events.failed[0]?.reason.detail).toMatch(/"b" expired at/);
-    await until("b knows", () => b.events.reports.length === 1);
+    await until(() => b.events.reports.length === 1);
     expect(JSON.stringify(b.events.reports[0])).toMatch(/refused this agent: .*expired at/);
   });
 
@@ -255,7 +239,7 @@ describe("a refused peer learns the reason, and so does the refusing side:", () 
     const [a, b, c] = [await startNode("a"), await startNode("b"), await startNode("c")];
     a.transport.dial(b.transport.address, c.id);
     a.transport.dial(a.transport.address, undefined);
-    await until("both fail", () => a.events.failed.length === 2);
+    await until(() => a.events.failed.length === 2);
     const details = a.events.failed.map((event) => event.reason.detail).join("\n");
     expect(details).toMatch(new RegExp(`the agent expected at this address is ${c.id}`));
     expect(details).toMatch(/it is this agent itself/);
@@ -276,10 +260,10 @@ describe("a refused peer learns the reason, and so does the refusing side:", () 
     });
     await connect(a, b);
     const checksBefore = checks;
-    await until("it is checked again", () => checks > checksBefore + 1);
+    await until(() => checks > checksBefore + 1);
     expect(a.events.disconnected).toEqual([]);
     isExpired = true;
-    await until("b disconnects", () => a.events.disconnected.length === 1);
+    await until(() => a.events.disconnected.length === 1);
     expect(a.events.disconnected[0]?.reason).toEqual({
       kind: "closed",
       detail: "the peer closed: certificate refused: expired",
@@ -295,7 +279,7 @@ describe("a refused peer learns the reason, and so does the refusing side:", () 
     await connect(a, c);
     revoked = true;
     c.transport.recheck();
-    await until("c disconnects", () => a.events.disconnected.length === 2);
+    await until(() => a.events.disconnected.length === 2);
     expect(a.events.disconnected[1]?.reason.detail).toMatch(/certificate refused: revoked/);
   });
 
@@ -311,9 +295,9 @@ describe("a refused peer learns the reason, and so does the refusing side:", () 
       authority,
     );
     a.transport.renewCertificate(renewed);
-    await until("b knows", () => b.transport.snapshot().connections[0]?.expiresWallMs === notAfter);
+    await until(() => b.transport.snapshot().connections[0]?.expiresWallMs === notAfter);
     a.transport.hangUp(b.id);
-    await until("apart", () => a.events.disconnected.length === 1);
+    await until(() => a.events.disconnected.length === 1);
     await connect(a, b);
     expect(b.transport.snapshot().connections[0]?.expiresWallMs).toBe(notAfter);
   });
@@ -349,15 +333,12 @@ describe("other programs on the port", () => {
     const flood = Array.from({ length: 150 }, () => talk(Buffer.alloc(0), true, 300));
     await Promise.all(flood);
     await until(
-      "reported",
       () => a.events.reports.filter((event) => event.kind === "handshake_failed").length >= 10,
     );
-    await until("the rest counted", () =>
-      a.events.reports.some((event) => event.kind === "handshakes_failed"),
-    );
+    await until(() => a.events.reports.some((event) => event.kind === "handshakes_failed"));
     await connect(b, a);
     b.transport.send(a.id, bytes("still here"));
-    await until("heard", () => a.events.packets[0]?.text === "still here");
+    await until(() => a.events.packets[0]?.text === "still here");
   });
 
   it("are recognized by the dialer: servers that are not agents or never answer", async () => {
@@ -371,7 +352,7 @@ describe("other programs on the port", () => {
       await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
       a.transport.dial(`127.0.0.1:${(server.address() as net.AddressInfo).port}`, undefined);
     }
-    await until("both fail", () => a.events.failed.length === 2);
+    await until(() => a.events.failed.length === 2);
     web.close();
     mute.close();
     expect(a.events.failed[0]?.reason.kind).toBe("reset");
@@ -453,7 +434,7 @@ describe("a development identity", () => {
     const a = await startNode("a", { identity });
     // Without the guard, both would lead to a closed port of this host.
     for (const address of ["far.example:1", "0.0.0.0:1"]) a.transport.dial(address, undefined);
-    await until("refused here", () => a.events.failed.length === 2);
+    await until(() => a.events.failed.length === 2);
     expect(a.events.failed.map(({ reason }) => reason.detail)).toEqual([
       "--dev refuses far.example:1: it is not loopback",
       "--dev refuses 0.0.0.0:1: it is not loopback",

@@ -3,7 +3,8 @@ import { afterEach, describe, expect, it } from "vitest";
 import { bridgeTopics } from "../../../transport/control/gossip.ts";
 import { type ControlNode, createControlNode } from "../../../transport/control/node.ts";
 import { noiseCrypto } from "../../../transport/crypto/noise-crypto.ts";
-import { bytes, startNode, stopNodes, testIdentity, until } from "./cluster.ts";
+import { until } from "../../support/polling.ts";
+import { bytes, startNode, stopNodes, testIdentity } from "./cluster.ts";
 
 const nodes: ControlNode[] = [];
 afterEach(async () => {
@@ -57,9 +58,7 @@ describe("gossip on a connection that stays open", () => {
     const [receivedByA, receivedByB]: [string[], string[]] = [[], []];
     const [a, b] = [await bareNode(receivedByA), await bareNode(receivedByB)];
     await a.dial({ host: "127.0.0.1", port: b.port }, new AbortController().signal);
-    await until("both subscribed", () =>
-      [a, b].every((node) => node.gossip.getSubscribers("documents").length === 1),
-    );
+    await until(() => [a, b].every((node) => node.gossip.getSubscribers("documents").length === 1));
     for (let cut = 0; cut < 3; cut += 1) {
       for (const stream of gossipStreams(cut % 2 === 0 ? a : b)) stream.abort(new Error("cut"));
       // Publishing while it is broken must not throw either.
@@ -116,7 +115,7 @@ describe("gossip on a connection that stays open", () => {
       if (!isPending) a.transport.dial(b.transport.address, b.id);
     };
     let count = 0;
-    await until("gossip is back", () => {
+    await until(() => {
       keepConnected();
       count += 1;
       if (count % 20 === 0) a.transport.publish("documents", bytes(`after ${count}`));

@@ -7,7 +7,8 @@ import { decode, encode } from "dns-packet";
 import { it, onTestFinished } from "vitest";
 import { HostLookup } from "../../../transport/dns/host-lookup.ts";
 import { createHttpListener } from "../../../transport/http/listener.ts";
-import { eventually, request } from "../../integration/fleet.ts";
+import { request } from "../../support/fleet.ts";
+import { eventually } from "../../support/polling.ts";
 import { LocalPath } from "../http/local-path.ts";
 import { LoopbackNetwork } from "../http/loopback-network.ts";
 

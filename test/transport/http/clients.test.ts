@@ -7,7 +7,8 @@ import { promisify } from "node:util";
 import { ProxyAgent, request } from "undici";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { isMissing } from "../../programs/programs.ts";
-import { eventually, RawClient, Rig } from "./rig.ts";
+import { until } from "../../support/polling.ts";
+import { RawClient, Rig } from "./rig.ts";
 
 const run = promisify(execFile);
 const MiB = 1024 * 1024;
@@ -146,7 +147,7 @@ describe("large bodies", () => {
       received += chunk.length;
     });
     socket.resume();
-    await eventually(() => received > total, 4_000);
+    await until(() => received > total);
     socket.write("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok");
     await client.untilText("\r\n\r\nok");
     client.socket.destroy();

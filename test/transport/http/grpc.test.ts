@@ -15,7 +15,8 @@ import {
 } from "@grpc/grpc-js";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { grpcStatusName } from "../../../core/http2/grpc.ts";
-import { eventually, Rig } from "./rig.ts";
+import { until } from "../../support/polling.ts";
+import { Rig } from "./rig.ts";
 
 const same = (bytes: Buffer) => bytes;
 const wire = {
@@ -172,9 +173,9 @@ describe("gRPC through the mesh", () => {
 
   it("ends calls at their deadline, also at the service", async () => {
     const outcome = call("/test.Echo/hang", "", 1_000);
-    await eventually(() => hanging === 1);
+    await until(() => hanging === 1);
     expect((await outcome).code).toBe(status.DEADLINE_EXCEEDED);
-    await eventually(() => hanging === 0);
+    await until(() => hanging === 0);
   });
 
   it("records the status that the client got, whoever sent it", async () => {
@@ -184,7 +185,7 @@ describe("gRPC through the mesh", () => {
       await call("/test.Echo/none", ""),
       await call("/test.Echo/hang", "", 400),
     ];
-    await eventually(() => rig.path.records.length === outcomes.length);
+    await until(() => rig.path.records.length === outcomes.length);
     rig.targets.set("default/echo", { host: "127.0.0.1", port: 1 });
     outcomes.push(await call("/test.Echo/unary", "x"));
     const { records } = rig.path;

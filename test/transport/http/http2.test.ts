@@ -4,7 +4,8 @@ import http from "node:http";
 import http2 from "node:http2";
 import net from "node:net";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { eventually, Rig } from "./rig.ts";
+import { until } from "../../support/polling.ts";
+import { Rig } from "./rig.ts";
 
 let rig: Rig;
 const cleanups: (() => void)[] = [];
@@ -200,7 +201,7 @@ describe("a client that speaks HTTP/2", () => {
     stream.on("error", () => {});
     await new Promise((resolve) => stream.once("data", resolve));
     stream.close(http2.constants.NGHTTP2_CANCEL);
-    await eventually(() => closed === 1);
+    await until(() => closed === 1);
     expect(rig.canceled).toHaveLength(1);
   });
 
@@ -228,7 +229,7 @@ describe("a client that speaks HTTP/2", () => {
     session.on("error", () => {});
     const answer = ask(session, { ":path": "/" });
     const goAway = new Promise((resolve) => session.once("goaway", resolve));
-    await eventually(() => rig.seen.length === 1);
+    await until(() => rig.seen.length === 1);
     await Promise.all([listener.drain(), goAway]);
     expect((await answer).body.toString()).toBe("late");
   });
@@ -263,7 +264,7 @@ it("requests move to a new connection before a service could take cancellations 
   const session = await connect();
   for (let canceled = 0; canceled < 600; canceled += 100) {
     const streams = Array.from({ length: 100 }, () => session.request({ ":path": "/" }));
-    await eventually(() => arrived === canceled + 100, 5_000);
+    await until(() => arrived === canceled + 100);
     for (const stream of streams) {
       stream.on("error", () => {});
       stream.close(http2.constants.NGHTTP2_CANCEL);

@@ -5,7 +5,8 @@ import type { RawHeaders, RequestHead, ResponseHead } from "../../../core/http/m
 import type { Exchange, ExchangeObserver } from "../../../core/memory/exchange.ts";
 import { openExchange } from "../../../core/memory/memory-client.ts";
 import type { ServiceKey } from "../../../core/types.ts";
-import { eventually, Rig } from "./rig.ts";
+import { until } from "../../support/polling.ts";
+import { Rig } from "./rig.ts";
 
 const HEAD: RequestHead = {
   kind: "http",
@@ -67,7 +68,7 @@ async function ask(name: string, head: Partial<RequestHead> = {}): Promise<Recor
   const result = new Recorder();
   open(name, head, result).endBody([]);
   expect(result.isOver).toBe(false);
-  await eventually(() => result.isOver);
+  await until(() => result.isOver);
   return result;
 }
 
@@ -118,10 +119,10 @@ describe("connections to a target", () => {
     await rig.serveRaw("early", scripted(OK));
     const result = new Recorder();
     open("early", { method: "POST", body: 10 }, result).writeBody(Buffer.from("12345"));
-    await eventually(() => result.isOver);
+    await until(() => result.isOver);
     expect(result.body).toBe("ok");
     // The two earlier connections were closed as well, so the pools are empty.
-    await eventually(() => rig.connections().length === 0);
+    await until(() => rig.connections().length === 0);
   });
 
   it("are closed on unsolicited bytes", async () => {
@@ -132,7 +133,7 @@ describe("connections to a target", () => {
     });
     await ask("web");
     peer?.write("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil");
-    await eventually(() => rig.connections().length === 0);
+    await until(() => rig.connections().length === 0);
     expect((await ask("web")).body).toBe("ok");
   });
 
@@ -224,7 +225,7 @@ describe("responses", () => {
       await new Promise((resolve) => setTimeout(resolve, 60));
       exchange.writeBody(Buffer.from("x"));
     }
-    await eventually(() => result.isOver);
+    await until(() => result.isOver);
     expect(performance.now() - begun).toBeGreaterThan(350);
     expect(result.error?.short).toBe("idle_timeout");
   });
@@ -262,7 +263,7 @@ describe("requests", () => {
     const exchange = open("web", { method: "PUT", headers, body: "chunked" }, result);
     exchange.writeBody(Buffer.from("hello"));
     exchange.endBody([]);
-    await eventually(() => result.isOver);
+    await until(() => result.isOver);
     expect(text.replace(/traceparent: .*\r\n/, "")).toBe(
       "PUT / HTTP/1.1\r\nhOsT: web.mesh\r\nX-a: \u00e4\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n",
     );
@@ -272,7 +273,7 @@ describe("requests", () => {
     await rig.serveRaw("web", () => {});
     const { error } = await ask("web", { method: "POST", body: 5 });
     expect(error?.short).toBe("bad_request");
-    await eventually(() => rig.connections().length === 0);
+    await until(() => rig.connections().length === 0);
   });
 
   it("that are canceled receive nothing more", async () => {
@@ -286,8 +287,8 @@ describe("requests", () => {
     const exchange = open("web", {}, result);
     await new Promise((resolve) => setTimeout(resolve, 20));
     exchange.cancel(new GrapevineError("canceled", "enough"));
-    await eventually(() => rig.connections().length === 0);
+    await until(() => rig.connections().length === 0);
     expect(result.isOver).toBe(false);
-    await eventually(() => isClosed);
+    await until(() => isClosed);
   });
 });

@@ -1,7 +1,8 @@
 import net from "node:net";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import type { ServiceKey } from "../../../core/types.ts";
-import { eventually, RawClient, Rig } from "./rig.ts";
+import { until } from "../../support/polling.ts";
+import { RawClient, Rig } from "./rig.ts";
 
 const GET = (path: string, extra = "") => `GET ${path} HTTP/1.1\r\nHost: web.mesh\r\n${extra}\r\n`;
 
@@ -225,9 +226,9 @@ describe("connections that end early", () => {
     });
     const { port } = await rig.listen();
     const client = new RawClient(port).send(GET("/"));
-    await eventually(() => asked);
+    await until(() => asked);
     client.socket.resetAndDestroy();
-    await eventually(() => rig.canceled.length === 1 && aborted);
+    await until(() => rig.canceled.length === 1 && aborted);
     expect(rig.canceled[0]?.short).toBe("canceled");
   });
 
@@ -237,9 +238,9 @@ describe("connections that end early", () => {
     const client = new RawClient(port).send(
       "POST / HTTP/1.1\r\nHost: web.mesh\r\nContent-Length: 9\r\n\r\nabc",
     );
-    await eventually(() => rig.seen.length === 1);
+    await until(() => rig.seen.length === 1);
     client.socket.end();
-    await eventually(() => rig.canceled.length === 1);
+    await until(() => rig.canceled.length === 1);
   });
 
   it("still responds to a client that has half-closed, but not to one that is gone", async () => {
@@ -260,7 +261,7 @@ describe("connections that end early", () => {
     const gone = new RawClient(port).send(GET("/never"));
     gone.socket.end();
     await gone.until(({ isClosed }) => isClosed);
-    await eventually(() => rig.canceled.length === 1);
+    await until(() => rig.canceled.length === 1);
   });
 
   it("tells a client that has given up from one that half-closes late, without the grace period", async () => {
@@ -268,11 +269,11 @@ describe("connections that end early", () => {
     await rig.serve("web", (_request, response) => answers.push(() => response.end("here")));
     const { port } = await rig.listen({ limits: { halfCloseGraceMs: 3_600_000 } });
     const [half, gone] = [new RawClient(port).send(GET("/")), new RawClient(port).send(GET("/"))];
-    await eventually(() => answers.length === 2);
+    await until(() => answers.length === 2);
     await new Promise((resolve) => setTimeout(resolve, 20));
     half.socket.end();
     gone.socket.destroy();
-    await eventually(() => rig.canceled.length === 1);
+    await until(() => rig.canceled.length === 1);
     for (const answer of answers) answer();
     expect(await half.untilEnd()).toMatch(/^HTTP\/1.1 200 OK\r\n.*here$/s);
   });
@@ -284,10 +285,10 @@ describe("connections that end early", () => {
     });
     const { port } = await rig.listen({ limits: { halfCloseGraceMs: 200 } });
     const gone = new RawClient(port).send(GET("/events"));
-    await eventually(() => begin !== undefined);
+    await until(() => begin !== undefined);
     await new Promise((resolve) => gone.socket.destroy().once("close", resolve));
     begin?.();
-    await eventually(() => rig.canceled.length === 1);
+    await until(() => rig.canceled.length === 1);
   });
 
   it("aborts a chunked response without its terminator when the instance dies", async () => {
@@ -330,7 +331,7 @@ describe("connections that end early", () => {
     const client = new RawClient(port).send(
       "POST / HTTP/1.1\r\nHost: web.mesh\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n",
     );
-    await eventually(() => rig.seen.length === 1);
+    await until(() => rig.seen.length === 1);
     client.send("nonsense\r\n");
     expect(await client.untilEnd()).toMatch(/^HTTP\/1.1 400 [\s\S]*a chunk size that is not/);
     expect(rig.canceled).toHaveLength(1);
@@ -427,7 +428,7 @@ describe("limits on time and number", () => {
   it("refuse clients beyond the connection limit, with the reason", async () => {
     const { port } = await rig.listen({ limits: { connectionsMax: 1 } });
     const first = new RawClient(port).send("GET");
-    await eventually(() => first.socket.readyState === "open");
+    await until(() => first.socket.readyState === "open");
     expect(await new RawClient(port).send(GET("/")).untilEnd()).toMatch(
       /503 [\s\S]*grapevine-error: overloaded; /,
     );
@@ -456,7 +457,7 @@ describe("limits on time and number", () => {
     const listener = await rig.listen();
     const idle = new RawClient(listener.port);
     const busy = new RawClient(listener.port).send(GET("/"));
-    await eventually(() => finish !== undefined && listener.connections() === 2);
+    await until(() => finish !== undefined && listener.connections() === 2);
     const drained = listener.drain();
     idle.socket.on("end", () => idle.socket.end());
     busy.socket.on("end", () => busy.socket.end());
@@ -471,7 +472,7 @@ describe("limits on time and number", () => {
     await rig.serve("web", (_request, response) => response.end("done"));
     const listener = await rig.listen();
     const client = new RawClient(listener.port);
-    await eventually(() => listener.connections() === 1);
+    await until(() => listener.connections() === 1);
     const drained = listener.drain();
     client.send(GET("/"));
     client.socket.on("end", () => client.socket.end());
@@ -508,9 +509,9 @@ describe("limits on time and number", () => {
       });
     };
     for (let client = 0; client < 10; client += 1) connect();
-    await eventually(() => listener.connections() > 0);
+    await until(() => listener.connections() > 0);
     await listener.stopListening();
-    await eventually(() => isRefused);
+    await until(() => isRefused);
     await rig.listen({ port: listener.port });
   });
 

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { eventually, RawClient, Rig } from "./rig.ts";
+import { until } from "../../support/polling.ts";
+import { RawClient, Rig } from "./rig.ts";
 
 let rig: Rig;
 
@@ -41,7 +42,7 @@ describe("a request that returns to the agent that sent it", () => {
     const client = new RawClient(port);
     await client.untilEnd();
     expect(rig.seen).toHaveLength(1);
-    await eventually(() => rig.connections().length === 0);
+    await until(() => rig.connections().length === 0);
   });
 });
 

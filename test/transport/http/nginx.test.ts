@@ -7,7 +7,8 @@ import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { ServiceKey } from "../../../core/types.ts";
 import { findProgram, isMissing } from "../../programs/programs.ts";
-import { eventually, Rig } from "./rig.ts";
+import { until } from "../../support/polling.ts";
+import { Rig } from "./rig.ts";
 
 const PARAMS = "include /etc/nginx/proxy_params;";
 const LOCATIONS = {
@@ -51,7 +52,7 @@ describe.skipIf(isMissing("nginx", "curl"))("nginx in front of a forward", () =>
     const nginx = spawn(findProgram("nginx") as string, flags, { stdio: "inherit" });
     const exited = once(nginx, "exit");
     stop = () => Promise.all([nginx.kill(), exited]);
-    await eventually(() => existsSync(socket), 10_000);
+    await until(() => existsSync(socket));
   });
 
   afterAll(async () => {

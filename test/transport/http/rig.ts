@@ -178,11 +178,3 @@ export class RawClient {
     for (const waiter of this.#waiters.splice(0)) waiter();
   }
 }
-
-export async function eventually(condition: () => boolean, withinMs = 3_000): Promise<void> {
-  const end = performance.now() + withinMs;
-  while (!condition()) {
-    if (performance.now() > end) throw new Error("timeout");
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-}

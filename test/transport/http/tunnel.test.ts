@@ -2,7 +2,8 @@ import { createHash, randomBytes } from "node:crypto";
 import net from "node:net";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
-import { eventually, portOf, RawClient, Rig } from "./rig.ts";
+import { until } from "../../support/polling.ts";
+import { portOf, RawClient, Rig } from "./rig.ts";
 
 let rig: Rig;
 beforeEach(() => {
@@ -27,7 +28,7 @@ describe("CONNECT", () => {
       /^HTTP\/1\.1 200 Connection Established\r\ngrapevine-request-id: [\w-]+\r\n\r\nearly late$/,
     );
     expect(rig.seen[0]).toMatchObject({ head: { kind: "tcp" }, destination: { port: 5432 } });
-    await eventually(() => rig.connections().length === 0);
+    await until(() => rig.connections().length === 0);
   });
 
   it("routes the requests inside a tunnel to an http service individually", async () => {
@@ -91,11 +92,11 @@ describe("Upgrade", () => {
     client.on("message", (data) => received.push(String(data)));
     await new Promise((resolve) => client.once("open", resolve));
     client.send("hi");
-    await eventually(() => received.length === 2);
+    await until(() => received.length === 2);
     expect(received).toEqual(["welcome", "you said hi"]);
     client.close(1000);
     await new Promise((resolve) => client.once("close", resolve));
-    await eventually(() => rig.connections().length === 0);
+    await until(() => rig.connections().length === 0);
   });
 
   it("continues with HTTP if the instance does not switch", async () => {

@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { type FollowOptions, follow, type Watched } from "../../../transport/kubernetes/follow.ts";
 import { inCluster } from "../../../transport/kubernetes/server.ts";
+import { until } from "../../support/polling.ts";
 import { json, type Step, scriptedServer } from "./scripted-server.ts";
 
 const PODS = "/api/v1/pods";
@@ -13,7 +14,6 @@ const events =
   (response) =>
     response.end(lines.join(""));
 const hangs: Step = (response) => response.flushHeaders();
-const eventually = (check: () => void) => vi.waitFor(check, { timeout: 20_000, interval: 10 });
 
 async function following(
   steps: Step[],
@@ -33,7 +33,7 @@ async function following(
     stop.abort();
     return ended;
   });
-  const whenAsked = () => eventually(() => expect(server.asked).toHaveLength(steps.length));
+  const whenAsked = () => until(() => expect(server.asked).toHaveLength(steps.length));
   return { ...server, seen, problems, whenAsked };
 }
 
@@ -120,14 +120,14 @@ describe("a followed collection", () => {
       hangs,
     ];
     const { seen, problems } = await following(steps);
-    await eventually(() => expect(problems).toEqual([`GET ${PODS}: 429 slow down`, ""]));
+    await until(() => expect(problems).toEqual([`GET ${PODS}: 429 slow down`, ""]));
     expect(seen).toEqual(["a"]);
   });
 
   test("replaces a watch that has ended silently", async () => {
     const steps = [page("5", ["a"]), hangs, events(line("ADDED", pod("b", "6")))];
     const { seen } = await following(steps, { watchMs: 400 });
-    await eventually(() => expect(seen).toEqual(["a", "a,b"]));
+    await until(() => expect(seen).toEqual(["a", "a,b"]));
   });
 
   test("does not take a kind for absent when one of its versions is retired", async () => {

@@ -15,6 +15,7 @@ import {
 import { flushAtTurnEnd } from "../../../transport/loop/turn-end.ts";
 import { type Accept, LoneAttempts, serveAll } from "../../core/link/lone-attempts.ts";
 import { echo, Notes, REQUEST } from "../../core/link/world.ts";
+import { until } from "../../support/polling.ts";
 
 interface Agent {
   readonly id: NodeId;
@@ -86,14 +87,6 @@ function ask(from: Agent, to: Agent, body = "hello", address = to.transport.addr
     exchange.writeBody(Buffer.from(body));
     exchange.endBody([]);
   });
-}
-
-async function until(condition: () => boolean): Promise<void> {
-  const end = performance.now() + 3000;
-  while (!condition()) {
-    if (performance.now() > end) throw new Error("it did not happen within 3 s");
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
 }
 
 describe("links over real sockets", () => {

@@ -9,9 +9,9 @@ import { type AcceptedSocket, BareSocket } from "../../../transport/loop/bare-so
 import { openDataLoop } from "../../../transport/loop/data-loop.ts";
 import { Epoll } from "../../../transport/loop/epoll.ts";
 import { acceptConn } from "../../../transport/loop/net-conn.ts";
-import { eventually, portOf, RawClient, Rig } from "../http/rig.ts";
+import { until } from "../../support/polling.ts";
+import { portOf, RawClient, Rig } from "../http/rig.ts";
 
-const WAIT_MS = 20_000;
 const isLinux = process.platform === "linux";
 const hasIpv6 = await new Promise<boolean>((resolve) => {
   const server = net.createServer().on("error", () => resolve(false));
@@ -34,7 +34,7 @@ async function listen(host = "127.0.0.1", firstAt = host) {
   await once(server.listen(0, host), "listening");
   const port = portOf(server);
   const next = async () => {
-    await eventually(() => accepted.length > 0, WAIT_MS);
+    await until(() => accepted.length > 0);
     return accepted.shift() as AcceptedSocket;
   };
   const first = net.connect(port, firstAt);
@@ -69,8 +69,8 @@ async function open() {
     conn.reset();
     client.socket.destroy();
   });
-  const until = (event: string) => eventually(() => events.includes(event), WAIT_MS);
-  return { client, conn, events, until };
+  const whenSeen = (event: string) => until(() => events.includes(event));
+  return { client, conn, events, whenSeen };
 }
 
 function send(conn: Conn, text: string): void {
@@ -118,41 +118,41 @@ describe.runIf(isLinux)("a connection that is accepted without Node", () => {
   });
 
   it("can answer after the client's end", async () => {
-    const { client, conn, events, until } = await open();
+    const { client, conn, events, whenSeen } = await open();
     client.socket.end("question");
-    await until("end");
+    await whenSeen("end");
     send(conn, "answer");
     conn.end();
     expect(events).toEqual(["question", "end"]);
     expect(await client.untilEnd()).toBe("answer");
-    await until("closed undefined");
+    await whenSeen("closed undefined");
   });
 
   it("can read after its own end", async () => {
-    const { client, conn, events, until } = await open();
+    const { client, conn, events, whenSeen } = await open();
     conn.expectEnd?.();
     send(conn, "answer");
     conn.end();
     expect(await client.untilEnd()).toBe("answer");
     client.socket.end("more");
-    await until("closed undefined");
+    await whenSeen("closed undefined");
     expect(events).toEqual(["more", "end", "closed undefined"]);
   });
 
   it("delivers input and end only after a pause", async () => {
-    const { client, conn, events, until } = await open();
+    const { client, conn, events, whenSeen } = await open();
     conn.pause();
     await once(client.socket.end("question"), "finish");
     send(conn, "wait");
     await client.untilText("wait");
     expect(events).toEqual([]);
     conn.resume();
-    await until("end");
+    await whenSeen("end");
     expect(events).toEqual(["question", "end"]);
   });
 
   it("sends what the kernel does not accept at once, and then its end", async () => {
-    const { client, conn, until } = await open();
+    const { client, conn, whenSeen } = await open();
     let writes = 0;
     for (; conn.queuedBytes === 0; writes += 1) {
       memory.fill(65 + (writes % 26), SCRATCH, SCRATCH + SCRATCH_BYTES);
@@ -163,14 +163,14 @@ describe.runIf(isLinux)("a connection that is accepted without Node", () => {
     const expected = Array.from({ length: writes }, (_, at) => letter(at)).join("");
     expect((await client.untilEnd()) === expected).toBe(true);
     client.socket.end("thanks");
-    await until("thanks");
-    await until("closed undefined");
+    await whenSeen("thanks");
+    await whenSeen("closed undefined");
   });
 
   it("does not take a reset for the end", async () => {
-    const { client, events, until } = await open();
+    const { client, events, whenSeen } = await open();
     client.socket.resetAndDestroy();
-    await until("closed ECONNRESET");
+    await whenSeen("closed ECONNRESET");
     expect(events).toEqual(["closed ECONNRESET"]);
   });
 
@@ -208,7 +208,7 @@ it.runIf(isLinux).each([
     await client.send(`GET / HTTP/1.1\r\nHost: web.mesh\r\n${field}\r\n`).untilText("\r\n\r\nok");
     client.socket.end();
     await client.until(({ isClosed }) => isClosed);
-    await eventually(() => listener.connections() === 0, WAIT_MS);
+    await until(() => listener.connections() === 0);
   };
   await ask();
   const requests = 20;

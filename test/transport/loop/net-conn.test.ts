@@ -11,7 +11,8 @@ import { acceptConn, dialConn } from "../../../transport/loop/net-conn.ts";
 import { createNetDialer } from "../../../transport/loop/net-dialer.ts";
 import { flushAtTurnEnd } from "../../../transport/loop/turn-end.ts";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "../../integration/example-certificate.ts";
-import { eventually, portOf } from "../http/rig.ts";
+import { until } from "../../support/polling.ts";
+import { portOf } from "../http/rig.ts";
 
 const SENT_BYTES = 2_000_000;
 const STEP_BYTES = 20_000;
@@ -68,7 +69,7 @@ it("a connection that is read in small steps buffers no more than one read", asy
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const client = net.connect(portOf(server), "127.0.0.1");
   client.write(Buffer.alloc(SENT_BYTES));
-  await eventually(() => used === SENT_BYTES, 10_000);
+  await until(() => used === SENT_BYTES);
   expect(most).toBeLessThan(130_000);
   client.destroy();
   server.close();
@@ -134,7 +135,7 @@ it("a connection that is closed before it was accepted sends nothing", async () 
   canceled.close();
   const next = dial();
   send(next, "next");
-  await eventually(() => received.includes("next"), 5_000);
+  await until(() => received.includes("next"));
   expect(received).toEqual(["next"]);
   next.close();
   server.close();
@@ -213,7 +214,7 @@ it.each([
   };
   const open = (options: object) => net.connect({ port, host: "127.0.0.1", ...options });
   const conn = dialConn(open, handler);
-  await eventually(() => events.some((event) => event.startsWith("closed")), 5_000);
+  await until(() => events.some((event) => event.startsWith("closed")));
   expect(events).toEqual(isReset ? ["closed ECONNRESET"] : ["end", "closed EPIPE"]);
   expect(bytes).toBe(SENT);
   server.close();
@@ -248,7 +249,7 @@ it.each(["net", "auto"] as const)(
       (options) => net.connect({ port, host: "127.0.0.1", ...options }),
       handler,
     );
-    await eventually(() => isClosed, 2_000);
+    await until(() => isClosed);
     server.close();
   },
 );
@@ -279,7 +280,7 @@ it("nothing is queued once a peer has read everything up to the end", async () =
   for (let time = 0; time < times; time += 1) conn.write(SCRATCH, SCRATCH_BYTES / 4);
   conn.end();
   expect(conn.queuedBytes).toBeGreaterThan(0);
-  await eventually(() => bytes === (times * SCRATCH_BYTES) / 4 && conn.queuedBytes === 0, 5_000);
+  await until(() => bytes === (times * SCRATCH_BYTES) / 4 && conn.queuedBytes === 0);
   conn.reset();
   server.close();
 });
@@ -312,7 +313,7 @@ it.runIf(process.platform === "linux")("urgent data does not hold up what follow
   put("before", 0);
   put("!", MSG_OOB);
   put("after", 0);
-  await eventually(() => received === "beforeafter", 5_000);
+  await until(() => received === "beforeafter");
   client.destroy();
   server.close();
 });
@@ -359,10 +360,7 @@ it.each([
     const chunks: Buffer[] = [];
     far.on("data", (chunk: Buffer) => chunks.push(chunk)).resume();
     const first = longWrites * SCRATCH_BYTES;
-    await eventually(
-      () => far.bytesRead === first + expected.length && conn.queuedBytes === 0,
-      5_000,
-    );
+    await until(() => far.bytesRead === first + expected.length && conn.queuedBytes === 0, 5_000);
     expect(Buffer.concat(chunks).toString("latin1", first)).toBe(expected);
     expect(spies.reduce((sum, { mock }) => sum + mock.calls.length, 0)).toBeLessThan(50);
     vi.restoreAllMocks();
@@ -377,7 +375,7 @@ it("after the end, even a few bytes that the kernel has not accepted count as qu
   conn.end();
   expect(conn.queuedBytes).toBeGreaterThan(0);
   far.resume();
-  await eventually(() => conn.queuedBytes === 0, 5_000);
+  await until(() => conn.queuedBytes === 0);
   conn.close();
   server.close();
 });

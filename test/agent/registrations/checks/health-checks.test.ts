@@ -6,7 +6,7 @@ import type { CheckResult, RunCheck } from "../../../../agent/registrations/chec
 import type { CheckSpec } from "../../../../agent/registrations/registration.ts";
 import { SeededRandom } from "../../../../core/random.ts";
 import type { Millis } from "../../../../core/types.ts";
-import { VirtualClock } from "../../../virtual-clock.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const common = { intervalMs: 1_000, timeoutMs: 300, unhealthyAfter: 2, healthyAfter: 1 };
 const tcp: CheckSpec = { ...common, type: "tcp" };

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { Mismatches } from "../../../../core/actors/copies/mismatches.ts";
 import { actorService } from "../../../../core/actors/definition.ts";
 import { GrapevineError } from "../../../../core/errors.ts";
-import { VirtualClock } from "../../../virtual-clock.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
 
 const CART = actorService("cart");
 const ERROR = new GrapevineError("store_mismatch", "they differ");

@@ -3,7 +3,7 @@ import { DurableRuntime } from "../../../../core/actors/durable/runtime.ts";
 import { ABSENT } from "../../../../core/actors/store/contract.ts";
 import { MemoryStore } from "../../../../core/actors/store/memory-store.ts";
 import { SeededRandom } from "../../../../core/random.ts";
-import { VirtualClock } from "../../../virtual-clock.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
 import { commitOf, messageTo } from "../store/contract.ts";
 
 function setUp() {

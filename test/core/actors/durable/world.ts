@@ -9,7 +9,7 @@ import { GrapevineError } from "../../../../core/errors.ts";
 import { ACTIVATIONS_MAX } from "../../../../core/limits.ts";
 import { SeededRandom } from "../../../../core/random.ts";
 import type { Millis } from "../../../../core/types.ts";
-import { VirtualClock } from "../../../virtual-clock.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
 import { HostFixture } from "../fixture.ts";
 
 /** "late": the request arrives after its sender has given up on it. */

@@ -3,7 +3,7 @@ import { Batches } from "../../../../core/actors/store/batches.ts";
 import { ABSENT, type ActorStore, type Commit } from "../../../../core/actors/store/contract.ts";
 import { MemoryStore } from "../../../../core/actors/store/memory-store.ts";
 import { GrapevineError } from "../../../../core/errors.ts";
-import { VirtualClock } from "../../../virtual-clock.ts";
+import { VirtualClock } from "../../../support/virtual-clock.ts";
 import { commitOf, testStoreContract } from "./contract.ts";
 
 const create = () => new MemoryStore({ clock: new VirtualClock(), later: queueMicrotask });

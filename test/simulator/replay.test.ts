@@ -7,7 +7,7 @@ import { runPlan } from "../../lab/run-plan.ts";
 import { drawPlan } from "../../sim/plans/profiles.ts";
 import { replayData } from "../../sim/replay.ts";
 import type { TraceEvent } from "../../sim/trace.ts";
-import { Browser, findBrowser, type Page } from "./chromium.ts";
+import { Browser, findBrowser, type Page } from "../browser/chromium.ts";
 
 const command = findBrowser();
 if (command === undefined) {

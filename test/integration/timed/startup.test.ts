@@ -1,7 +1,8 @@
 /** The startup of agents: what they open first, when they join, and what applications notice. */
 import { existsSync, rmSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type AgentProcess, eventually, Fleet, get } from "./fleet.ts";
+import { type AgentProcess, Fleet, get } from "../../support/fleet.ts";
+import { eventually } from "../../support/polling.ts";
 
 const fleet = new Fleet();
 let a: AgentProcess;

@@ -1,13 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { LIFEGUARD, SWIM } from "../../../bench/swim/reference/config.ts";
-import {
-  runSubject,
-  SUBJECTS,
-  shapeOf,
-  summarize,
-} from "../../../bench/swim/reference/experiment.ts";
-import { runSwim } from "../../../bench/swim/reference/run-swim.ts";
-import { createKeyRing } from "../../../lab/keys.ts";
+import { LIFEGUARD, SWIM } from "../../bench/swim/reference/config.ts";
+import { runSubject, SUBJECTS, shapeOf, summarize } from "../../bench/swim/reference/experiment.ts";
+import { runSwim } from "../../bench/swim/reference/run-swim.ts";
+import { createKeyRing } from "../../lab/keys.ts";
 
 /** Shorter than the experiment in docs/internals/membership.md, with the same starvation. */
 const SHORT = { ...shapeOf(1, 32, 60_000), tailMs: 20_000 };

@@ -2,10 +2,10 @@
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { END_HEADERS, END_STREAM, FRAME, PREFACE } from "../../core/http2/frames.ts";
-import { encodeFrame as frame, u32 } from "../../sim/wire/http2-peer.ts";
-import { type AgentProcess, Fleet } from "./fleet.ts";
-import { latencyMs, pair, raw } from "./service-under-pressure.ts";
+import { END_HEADERS, END_STREAM, FRAME, PREFACE } from "../../../core/http2/frames.ts";
+import { encodeFrame as frame, u32 } from "../../../sim/wire/http2-peer.ts";
+import { latencyMs, pair, raw } from "../../integration/service-under-pressure.ts";
+import { type AgentProcess, Fleet } from "../../support/fleet.ts";
 
 /** Below the limit of a frame. */
 const LONG = 16_000;

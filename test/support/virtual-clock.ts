@@ -1,6 +1,6 @@
 /** A clock that tests advance. */
-import type { Clock, Timer } from "../core/seams.ts";
-import type { Millis, WallMillis } from "../core/types.ts";
+import type { Clock, Timer } from "../../core/seams.ts";
+import type { Millis, WallMillis } from "../../core/types.ts";
 
 interface Pending {
   readonly when: number;

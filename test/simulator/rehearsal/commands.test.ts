@@ -3,9 +3,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { grapevine } from "../cli/terminal.ts";
+import { grapevine } from "../../cli/terminal.ts";
 
-const folder = fileURLToPath(new URL("../../examples/shop", import.meta.url));
+const folder = fileURLToPath(new URL("../../../examples/shop", import.meta.url));
 const sim = (...args: string[]) => grapevine(["sim", ...args], { folder, columns: 200 });
 const QUICK = ["--seeds", "2", "--for", "10s"];
 const attempt = (...args: string[]) => sim("try", "mesh.yaml", ...QUICK, ...args);

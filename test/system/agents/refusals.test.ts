@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import * as net from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type AgentProcess, Fleet, get } from "./fleet.ts";
+import { type AgentProcess, Fleet, get } from "../../support/fleet.ts";
 
 const fleet = new Fleet();
 let a: AgentProcess;

@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
-import { largeMesh } from "../../bench/rehearsal/large-mesh.ts";
-import { readMeshText } from "../../rehearsal/files/mesh-file.ts";
-import { Mesh } from "../../rehearsal/mesh.ts";
-import { type RunOrder, type RunResult, run } from "../../rehearsal/run.ts";
-import { Runner } from "../../rehearsal/runner.ts";
-import { extrapolated, shortened } from "../../rehearsal/screening.ts";
-import { sweep } from "../../rehearsal/sweep.ts";
-import { orderOf } from "./fixture.ts";
+import { largeMesh } from "../../../bench/rehearsal/large-mesh.ts";
+import { readMeshText } from "../../../rehearsal/files/mesh-file.ts";
+import { Mesh } from "../../../rehearsal/mesh.ts";
+import { type RunOrder, type RunResult, run } from "../../../rehearsal/run.ts";
+import { Runner } from "../../../rehearsal/runner.ts";
+import { extrapolated, shortened } from "../../../rehearsal/screening.ts";
+import { sweep } from "../../../rehearsal/sweep.ts";
+import { orderOf } from "../../rehearsal/fixture.ts";
 
 /** Takes every batch for a long one. */
 class Hurried extends Runner {

@@ -1,11 +1,11 @@
 /** Simulated meshes are captured, and must come back as they were. */
 import { describe, expect, it } from "vitest";
-import { Pseudonyms } from "../../rehearsal/capture/pseudonyms.ts";
-import { type Call, Mesh, type Service } from "../../rehearsal/mesh.ts";
-import { Draws } from "../../sim/engine/draws.ts";
-import { FakeAgent } from "../cli/terminal.ts";
-import { orderOf, play } from "./fixture.ts";
-import { captureOf } from "./simulated-capture.ts";
+import { Pseudonyms } from "../../../rehearsal/capture/pseudonyms.ts";
+import { type Call, Mesh, type Service } from "../../../rehearsal/mesh.ts";
+import { Draws } from "../../../sim/engine/draws.ts";
+import { FakeAgent } from "../../cli/terminal.ts";
+import { orderOf, play } from "../../rehearsal/fixture.ts";
+import { captureOf } from "../../rehearsal/simulated-capture.ts";
 
 const SEEDS = Number(process.env["GRAPEVINE_TEST_SEEDS"] ?? 3);
 

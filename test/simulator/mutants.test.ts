@@ -3,9 +3,9 @@
  * `npm run mutants` runs all.
  */
 import { describe, expect, it } from "vitest";
-import { hunt } from "./hunt.ts";
-import { readMutants } from "./mutant.ts";
-import { createTree } from "./tree.ts";
+import { hunt } from "../sim/mutants/hunt.ts";
+import { readMutants } from "../sim/mutants/mutant.ts";
+import { createTree } from "../sim/mutants/tree.ts";
 
 const CONTROL_SEEDS = 2;
 

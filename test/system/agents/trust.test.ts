@@ -2,7 +2,8 @@
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type AgentProcess, eventually, Fleet, get } from "./fleet.ts";
+import { type AgentProcess, Fleet, get } from "../../support/fleet.ts";
+import { eventually } from "../../support/polling.ts";
 
 interface MemberRow {
   readonly name: string;

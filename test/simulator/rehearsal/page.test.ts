@@ -4,14 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
-import { rehearse } from "../../rehearsal/rehearse.ts";
-import { renderPage } from "../../rehearsal/report/page.ts";
-import { Runner } from "../../rehearsal/runner.ts";
-import { Browser, findBrowser } from "../browser/chromium.ts";
-import { orderOf } from "./fixture.ts";
+import { rehearse } from "../../../rehearsal/rehearse.ts";
+import { renderPage } from "../../../rehearsal/report/page.ts";
+import { Runner } from "../../../rehearsal/runner.ts";
+import { Browser, findBrowser } from "../../browser/chromium.ts";
+import { orderOf } from "../../rehearsal/fixture.ts";
 
 const command = findBrowser();
-const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
+const read = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), "utf8");
 const NAME = '</title><img src="x" onerror="alert(1)">';
 
 it.skipIf(command === undefined)(

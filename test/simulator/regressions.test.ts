@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { runPlan } from "../../lab/run-plan.ts";
 import { parsePlan } from "../../sim/plans/plan.ts";
 
-const FOLDER = new URL("./regressions/", import.meta.url);
+const FOLDER = new URL("../sim/regressions/", import.meta.url);
 const files = readdirSync(FOLDER).filter((file) => file.endsWith(".json"));
 
 describe("a plan that failed once", () => {

@@ -1,7 +1,7 @@
 /** The model of applications, against what arithmetic says. */
 import { describe, expect, it } from "vitest";
-import { run } from "../../rehearsal/run.ts";
-import { orderOf, play } from "./fixture.ts";
+import { run } from "../../../rehearsal/run.ts";
+import { orderOf, play } from "../../rehearsal/fixture.ts";
 
 const mesh = (services: string, client = "to: web, rate: 50, timeout: 2s", policies = "") => `
 zones: { east: [a, b], west: [c] }

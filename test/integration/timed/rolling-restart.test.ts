@@ -4,7 +4,8 @@
  */
 import * as http from "node:http";
 import { expect, it } from "vitest";
-import { type AgentProcess, type Answer, eventually, Fleet, request } from "./fleet.ts";
+import { type AgentProcess, type Answer, Fleet, request } from "../../support/fleet.ts";
+import { eventually } from "../../support/polling.ts";
 
 const PER_SECOND = 1_000;
 /** A machine that is too busy for the rate gets fewer requests, not a backlog. */

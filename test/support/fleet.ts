@@ -3,18 +3,17 @@
  * ports, driven through the command line and the local socket as a user would, and killed at the
  * end of the test whatever happened.
  */
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess, SpawnOptions } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import * as http from "node:http";
-import * as net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { Launched } from "./launched.ts";
 
 export const CHECKOUT = fileURLToPath(new URL("../../cli/grapevine.js", import.meta.url));
 /** Set by packaged-command.ts where vitest runs. */
 export const CLI = process.env["GRAPEVINE_TEST_COMMAND"] ?? CHECKOUT;
-const READY_TIMEOUT_MS = 20_000;
 
 export interface AgentProcess {
   readonly name: string;
@@ -45,7 +44,7 @@ export interface CommandResult {
 
 export class Fleet implements AsyncDisposable {
   readonly directory = mkdtempSync(join(tmpdir(), "grapevine-test-"));
-  readonly #children = new Set<ChildProcess>();
+  readonly #running = new Set<Launched>();
   readonly #servers = new Set<http.Server>();
   readonly #command: string;
 
@@ -75,7 +74,9 @@ export class Fleet implements AsyncDisposable {
     const dataDir = options.dataDir ?? join(this.directory, name);
     const startedAt = performance.now();
     const { host = "127.0.0.1", proxy = "127.0.0.1:0" } = options;
-    const child = this.#spawn(
+    const { descriptorsMax, within = [] } = options;
+    const limited = ["sh", "-c", `ulimit -n ${descriptorsMax} && exec "$0" "$@"`];
+    const launched = this.#run(
       [
         ...["agent", "--data-dir", dataDir, "--socket", socket, "--name", name],
         ...["--bind", `${host}:0`, "--link-bind", `${host}:0`, "--http-proxy", proxy],
@@ -90,15 +91,10 @@ export class Fleet implements AsyncDisposable {
         ...(options.args ?? []),
       ],
       options.env,
-      options.descriptorsMax,
-      options.within,
+      descriptorsMax === undefined ? within : [...limited, ...within],
     );
-    let log = "";
-    child.stderr?.setEncoding("utf8").on("data", (text: string) => {
-      log += text;
-    });
-    const exited = new Promise<number | null>((resolve) => child.once("exit", resolve));
-    const ready = await readyLine(name, child, () => log);
+    const { child, exited } = launched;
+    const ready = await launched.ready();
     const field = (key: string) => new RegExp(`\\b${key}=(\\S+)`).exec(ready)?.[1] ?? "";
     return {
       name: field("name"),
@@ -113,35 +109,36 @@ export class Fleet implements AsyncDisposable {
       admin: field("admin"),
       dns: field("dns"),
       readyMs: performance.now() - startedAt,
-      log: () => log,
+      log: () => launched.stderr,
       exited,
     };
   }
 
+  /** Starts any program, which ends with the fleet. */
+  launch(program: readonly string[], options: SpawnOptions = {}): Launched {
+    const launched = new Launched(program, options);
+    this.#running.add(launched);
+    void launched.exited.then(() => this.#running.delete(launched));
+    return launched;
+  }
+
   /** Runs one command against an agent and waits for its end. */
-  command(
+  async command(
     agent: AgentProcess | undefined,
     args: readonly string[],
     env: Record<string, string> = {},
   ): Promise<CommandResult> {
-    const child = this.#spawn(args, {
+    const launched = this.#run(args, {
       ...(agent === undefined ? {} : { GRAPEVINE_SOCKET: agent.socket }),
       ...env,
     });
-    const result = { stdout: "", stderr: "" };
     let saidAt = performance.now();
-    child.stdout?.setEncoding("utf8").on("data", (text: string) => {
-      result.stdout += text;
-    });
-    child.stderr?.setEncoding("utf8").on("data", (text: string) => {
-      result.stderr += text;
+    launched.child.stderr?.on("data", () => {
       saidAt = performance.now();
     });
-    return new Promise((resolve) =>
-      child.once("close", (code) =>
-        resolve({ code, ...result, lingeredMs: performance.now() - saidAt }),
-      ),
-    );
+    const code = await launched.closed;
+    const { stdout, stderr } = launched;
+    return { code, stdout, stderr, lingeredMs: performance.now() - saidAt };
   }
 
   /** GET (or another method) on an agent's local API; the parsed body. */
@@ -167,55 +164,21 @@ export class Fleet implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const exits = [...this.#children].map(
-      (child) => new Promise((resolve) => child.once("exit", resolve)),
-    );
-    for (const child of this.#children) child.kill("SIGKILL");
+    const exits = [...this.#running].map(({ exited }) => exited);
+    for (const { child } of this.#running) child.kill("SIGKILL");
     for (const server of this.#servers) server.closeAllConnections();
     for (const server of this.#servers) server.close();
     await Promise.all(exits);
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
   }
 
-  #spawn(
+  #run(
     args: readonly string[],
     env: Record<string, string> = {},
-    descriptorsMax?: number,
     within: readonly string[] = [],
-  ): ChildProcess {
-    const program = [...within, process.execPath, this.#command, ...args];
-    const limited = `ulimit -n ${descriptorsMax} && exec "$0" "$@"`;
-    const [command = "", ...rest] =
-      descriptorsMax === undefined ? program : ["sh", "-c", limited, ...program];
-    const child = spawn(command, rest, {
-      stdio: ["ignore", "pipe", "pipe"],
-      env: { ...process.env, NO_COLOR: "1", ...env },
-    });
-    this.#children.add(child);
-    child.once("exit", () => this.#children.delete(child));
-    return child;
+  ): Launched {
+    return this.launch([...within, process.execPath, this.#command, ...args], { env });
   }
-}
-
-function readyLine(name: string, child: ChildProcess, log: () => string): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(
-      () => reject(new Error(`${name} was not ready in ${READY_TIMEOUT_MS} ms:\n${log()}`)),
-      READY_TIMEOUT_MS,
-    );
-    let text = "";
-    child.stdout?.setEncoding("utf8").on("data", (part: string) => {
-      text += part;
-      const line = /^grapevine agent ready .*$/m.exec(text);
-      if (line === null) return;
-      clearTimeout(timer);
-      resolve(line[0]);
-    });
-    child.once("exit", (code) => {
-      clearTimeout(timer);
-      reject(new Error(`${name} ended with ${code} before it was ready:\n${log()}`));
-    });
-  });
 }
 
 export interface Answer {
@@ -259,32 +222,4 @@ export function get(
     headers: { host: new URL(url).host, ...headers },
     ...(connection === undefined ? {} : { agent: connection }),
   });
-}
-
-/** Polls every few milliseconds until the condition holds; the error shows the last value. */
-export async function eventually<Value>(
-  what: string,
-  withinMs: number,
-  ask: () => Promise<Value>,
-  isRight: (value: Value) => boolean,
-): Promise<{ value: Value; afterMs: number }> {
-  const startedAt = performance.now();
-  for (;;) {
-    const value = await ask();
-    const afterMs = performance.now() - startedAt;
-    if (isRight(value)) return { value, afterMs };
-    if (afterMs > withinMs) {
-      throw new Error(`${what}: not within ${withinMs} ms; last seen ${JSON.stringify(value)}`);
-    }
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
-}
-
-/** For listeners whose port has to be named before they open. */
-export async function freePort(): Promise<number> {
-  const server = net.createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as net.AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }

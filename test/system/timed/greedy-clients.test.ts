@@ -3,8 +3,9 @@ import { readFileSync } from "node:fs";
 import * as http from "node:http";
 import type { Socket } from "node:net";
 import { describe, expect, it } from "vitest";
-import { type AgentProcess, type Answer, eventually, Fleet, get } from "./fleet.ts";
-import { latencyMs, offer, pair, raw } from "./service-under-pressure.ts";
+import { latencyMs, offer, pair, raw } from "../../integration/service-under-pressure.ts";
+import { type AgentProcess, type Answer, Fleet, get } from "../../support/fleet.ts";
+import { eventually } from "../../support/polling.ts";
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 

@@ -3,8 +3,8 @@
  * in docs/guides/resilience.md.
  */
 import { describe, expect, it } from "vitest";
-import type { AdmissionSettings } from "../../../core/router/service-settings.ts";
-import { Model, type Setup } from "./model.ts";
+import type { AdmissionSettings } from "../../core/router/service-settings.ts";
+import { Model, type Setup } from "../policies/load/model.ts";
 
 const CAPACITY = 1_000;
 const UNLIMITED = Number.POSITIVE_INFINITY;

@@ -6,7 +6,7 @@
 import { describe, expect, it } from "vitest";
 import type { PlanEvent } from "../../sim/plans/plan.ts";
 import type { Simulation } from "../../sim/simulation.ts";
-import { DefenceRun } from "./defence.ts";
+import { DefenceRun } from "../sim/defence.ts";
 
 const LONG = { timeout: 120_000 };
 const all = Array.from({ length: 12 }, (_, node) => node);

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { instanceKey } from "../../membership/directory/document-fields.ts";
 import type { PlanEvent } from "../../sim/plans/plan.ts";
 import type { Simulation } from "../../sim/simulation.ts";
-import { DefenceRun } from "./defence.ts";
+import { DefenceRun } from "../sim/defence.ts";
 
 const LONG = { timeout: 120_000 };
 const HOUR_MS = 3_600_000;

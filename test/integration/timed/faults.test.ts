@@ -1,7 +1,8 @@
 /** Agents and instances that are killed, restart or leave, as seen by applications and members. */
 import * as http from "node:http";
 import { describe, expect, it } from "vitest";
-import { type AgentProcess, type Answer, eventually, Fleet, get } from "./fleet.ts";
+import { type AgentProcess, type Answer, Fleet, get } from "../../support/fleet.ts";
+import { eventually } from "../../support/polling.ts";
 
 interface MemberRow {
   readonly name: string;

@@ -5,10 +5,11 @@
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, it } from "vitest";
-import { Browser, findBrowser, type Page } from "../browser/chromium.ts";
-import { isMissing } from "../programs/programs.ts";
-import { type AgentProcess, eventually, Fleet, get } from "./fleet.ts";
-import { Prometheus } from "./prometheus.ts";
+import { Browser, findBrowser, type Page } from "../../browser/chromium.ts";
+import { Prometheus } from "../../integration/prometheus.ts";
+import { isMissing } from "../../programs/programs.ts";
+import { type AgentProcess, Fleet, get } from "../../support/fleet.ts";
+import { eventually } from "../../support/polling.ts";
 
 const NAMED_WITHIN_MS = 25_000;
 const PAUSE_MS = 60;

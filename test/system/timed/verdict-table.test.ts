@@ -4,17 +4,18 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type ActorConnection, connect, defineActor, withOptions } from "../../index.ts";
-import type { Finding, Overview } from "../../observe/contract.ts";
-import { spawnDyingHost } from "./dying-host.ts";
+import { type ActorConnection, connect, defineActor, withOptions } from "../../../index.ts";
+import type { Finding, Overview } from "../../../observe/contract.ts";
+import { spawnDyingHost } from "../../integration/dying-host.ts";
 import {
   type Call,
   closeAll,
   grpcBehindProxy,
   PROTOCOLS,
   type Protocol,
-} from "./failing-protocols.ts";
-import { type AgentProcess, eventually, Fleet } from "./fleet.ts";
+} from "../../integration/failing-protocols.ts";
+import { type AgentProcess, Fleet } from "../../support/fleet.ts";
+import { eventually } from "../../support/polling.ts";
 
 const CALLS = 50;
 /** Two in five, see below. */

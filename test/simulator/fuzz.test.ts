@@ -3,9 +3,9 @@
  * the same each time, so that only a change can make it fail. `npm run fuzz` looks for new ones.
  */
 import { afterAll, describe, expect, it } from "vitest";
-import { corpusOf } from "./corpus.ts";
-import { checkInTime, type FuzzFailure, fuzz } from "./run.ts";
-import { TARGETS } from "./targets.ts";
+import { corpusOf } from "../fuzz/corpus.ts";
+import { checkInTime, type FuzzFailure, fuzz } from "../fuzz/run.ts";
+import { TARGETS } from "../fuzz/targets.ts";
 
 const TARGET_MS = 1_000;
 const SEED = 20_261_122;

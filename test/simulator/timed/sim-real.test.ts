@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, describe, expect, it } from "vitest";
-import type { Comparison } from "../../lab/real/compare.ts";
-import type { Plan } from "../../sim/plans/plan.ts";
-import { eventually } from "./fleet.ts";
+import type { Comparison } from "../../../lab/real/compare.ts";
+import type { Plan } from "../../../sim/plans/plan.ts";
+import { eventually } from "../../support/polling.ts";
 
-const CLI = fileURLToPath(new URL("../../cli/grapevine.js", import.meta.url));
+const CLI = fileURLToPath(new URL("../../../cli/grapevine.js", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "grapevine-both-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
