@@ -11,7 +11,7 @@ export function pagesOf(folder: string): readonly string[] {
 }
 
 /** The anchors that GitHub gives to the headings of a page. */
-export function anchorsOf(page: string): readonly string[] {
+function anchorsOf(page: string): readonly string[] {
   const seen = new Map<string, number>();
   return [...page.replace(CODE_BLOCK, "").matchAll(/^#+ (.*)/gm)].map(([, heading = ""]) => {
     const anchor = heading
