@@ -6,10 +6,15 @@ import { createRequire } from "node:module";
 
 type Value = number | bigint | string;
 
+type Foreign = ((...given: Value[]) => number) & {
+  /** Calls it on a thread of Node's pool. */
+  async(...given: [...Value[], onReturned: () => void]): void;
+};
+
 /** The part of koffi used here. Its own types would be missing where the package is. */
 export interface Koffi {
   load(path: string | null): {
-    func(name: string, result: string, parameters: string[]): (...given: Value[]) => number;
+    func(name: string, result: string, parameters: string[]): Foreign;
   };
   address(bytes: ArrayBufferView): bigint;
   errno(): number;
@@ -18,11 +23,7 @@ export interface Koffi {
   register(callback: () => void, type: object): bigint;
 }
 
-export type Find = (
-  name: string,
-  result: string,
-  ...parameters: string[]
-) => (...given: Value[]) => number;
+export type Find = (name: string, result: string, ...parameters: string[]) => Foreign;
 
 /** Throws if the package cannot be loaded. `find` throws if there is no such function. */
 export function loadKoffi(): { readonly koffi: Koffi; readonly find: Find } {

@@ -66,6 +66,8 @@ export interface Started {
   readonly pid: number;
   readonly exited: Promise<unknown>;
   output(): string;
+  /** After the program was stopped by a signal, because nsenter then stops, too. */
+  resume(): void;
 }
 
 export interface StartedAgent extends Started {
@@ -185,7 +187,12 @@ export class ContainerHost implements AsyncDisposable {
       return output;
     };
     await waitFor(command, read, ready);
-    return { pid: Number.parseInt(output, 10), exited, output: () => output };
+    return {
+      pid: Number.parseInt(output, 10),
+      exited,
+      output: () => output,
+      resume: () => child.kill("SIGCONT"),
+    };
   }
 
   /** Podman's Docker-compatible API, at its usual socket in this host's own /run. */

@@ -71,10 +71,10 @@ kind: ConfigMap
 metadata: { name: authority, namespace: shop }
 data: { ca.crt: ${JSON.stringify(await host.run("cat /run/cert.pem"))} }
 `;
-  /** Containers that start meanwhile win the race with capture. */
-  const whileFrozen = async (work: () => Promise<unknown>) => {
-    await host.run(`kill -STOP ${agent.agentPid}`);
-    await work().finally(() => host.run(`kill -CONT ${agent.agentPid}`));
+  /** Nothing is captured meanwhile. If the parent is frozen, no new container is held either. */
+  const whileFrozen = async (work: () => Promise<unknown>, pid = agent.agentPid) => {
+    await host.run(`kill -STOP ${pid}`);
+    await work().finally(() => host.run(`kill -CONT ${pid}`).finally(agent.resume));
   };
 
   describe.skipIf(isLacking)("with an XBackend", () => {
@@ -127,7 +127,43 @@ data: { ca.crt: ${JSON.stringify(await host.run("cat /run/cert.pem"))} }
       }
     });
 
-    it("captures the first lookup of a program that waits, and reports one that does not", async () => {
+    it("captures the first lookup of an unchanged program, at each start", async () => {
+      const calling = `${CURL} outside.example:8080`;
+      const flags = `--label grapevine.dev/workload=shop/job ${host.volumes}`;
+      const first = await host.run(`${engine} run --name job ${flags} ${IMAGE} ${calling}`);
+      expect(first).toBe(`8080 ${THROUGH_AGENT}`);
+      for (let starts = 0; starts < (IS_LONG ? 20 : 1); starts += 1) {
+        expect(await host.run(`${engine} start --attach job`)).toBe(first);
+      }
+      const unlabelled = await host.run(`${engine} run --rm ${host.volumes} ${IMAGE} ${calling}`);
+      expect(unlabelled).toMatch(/^8080 from (?!10\.200\.0\.9)/);
+    });
+
+    it.runIf(IS_LONG)(
+      "holds the lookups of many containers, also in a shared network",
+      async () => {
+        await runContainer(host, "owner", {});
+        const job = `--label grapevine.dev/workload=shop/job ${host.volumes} ${IMAGE} curl -sS outside.example:8080`;
+        await host.run(`${engine} create --name joiner --network container:owner ${job}`);
+        const answers = await Promise.all(
+          Array.from({ length: 8 }, () => host.run(`${engine} run --rm ${job}`)),
+        );
+        answers.push(await host.run(`${engine} start --attach joiner`));
+        expect(new Set(answers)).toEqual(new Set([`8080 ${THROUGH_AGENT}`]));
+      },
+    );
+
+    it.runIf(IS_LONG)("lets a container go on if its agent does not capture it", async () => {
+      const flags = `--rm --label grapevine.dev/workload=shop/job ${host.volumes}`;
+      await whileFrozen(async () => {
+        const found = await host.run(
+          `${engine} run ${flags} ${IMAGE} getent hosts outside.example`,
+        );
+        expect(found).toMatch(/^10\.200\.0\.9 /);
+      });
+    });
+
+    it("if no lookup is held, captures that of a program that waits, and reports one that does not", async () => {
       const program = `${CURL} outside.example:8080; echo; exec sleep infinity`;
       await whileFrozen(async () => {
         const patient = `sh -c 'echo waiting; ${WAIT}; ${program}'`;
@@ -135,7 +171,7 @@ data: { ca.crt: ${JSON.stringify(await host.run("cat /run/cert.pem"))} }
         await runContainer(host, "hasty", { workload: "shop/hasty" }, "", `sh -c '${program}'`);
         await host.until(`${engine} logs patient`, /waiting/);
         expect(await host.until(`${engine} logs hasty`, /8080/)).not.toContain(THROUGH_AGENT);
-      });
+      }, agent.pid);
       expect(await host.until(`${engine} logs patient`, /8080/)).toContain(THROUGH_AGENT);
       const status = await host.until("grapevine status", /past the mesh/);
       expect(status.match(/\w+ may call past the mesh/g)).toContain("hasty may call past the mesh");

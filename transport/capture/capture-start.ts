@@ -1,6 +1,6 @@
 /**
- * An engine starts a container before it reports it, so its program may run before its rules are loaded. This lets the
- * program wait for them, and finds out whether it has looked up names without.
+ * An engine starts a container before it reports it, so its program may run before its rules are loaded. This tells
+ * when they are, also to the program, and finds out whether it has looked up names without.
  */
 import { randomUUID } from "node:crypto";
 import { closeSync, readFileSync } from "node:fs";
@@ -14,11 +14,18 @@ export class CaptureStart {
   readonly #namespace: number;
   #hasHadRules: boolean;
   #sign: number | undefined;
+  readonly #captured = Promise.withResolvers<void>();
 
   /** `hasRules`: from an earlier agent. */
   constructor(namespace: number, hasRules: boolean) {
     this.#namespace = namespace;
     this.#hasHadRules = hasRules;
+    if (hasRules) this.#captured.resolve();
+  }
+
+  /** Resolves once no lookup can get past the mesh. */
+  get captured(): Promise<void> {
+    return this.#captured.promise;
   }
 
   /** For when all rules are loaded. Returns true, once, if the container may have looked up names before. */
@@ -29,6 +36,7 @@ export class CaptureStart {
       // The socket of an agent that is leaving may still be there.
       this.#sign = bindAbstract(`${SIGN}-${randomUUID()}`);
       this.#hasHadRules = true;
+      this.#captured.resolve();
       return isLate;
     });
   }

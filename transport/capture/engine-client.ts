@@ -1,5 +1,6 @@
 /** The few requests of Docker's Engine API that capture needs. Podman serves them, too. */
 import { get, type IncomingMessage } from "node:http";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 
@@ -36,6 +37,12 @@ export interface InspectedContainer {
   };
 }
 
+/** The files that an engine mounts into a container, such as /etc/resolv.conf, are in `parent`/ID/`inner`. */
+export interface ContainerFolders {
+  readonly parent: string;
+  readonly inner: string;
+}
+
 interface EngineEvent {
   readonly Action?: string;
   readonly Actor?: { readonly ID?: string; readonly Attributes?: Labels };
@@ -63,6 +70,18 @@ export class EngineClient {
   async imageLabels(id: string): Promise<Labels | undefined> {
     const image = await this.#read(`/images/${encodeURIComponent(id)}/json`);
     return (image as { Config?: { Labels?: Labels } } | undefined)?.Config?.Labels;
+  }
+
+  async containerFolders(): Promise<ContainerFolders> {
+    const podman = (await this.#read("/v3.0.0/libpod/info")) as
+      | { store: { runRoot: string; graphDriverName: string } }
+      | undefined;
+    if (podman !== undefined) {
+      const { runRoot, graphDriverName } = podman.store;
+      return { parent: join(runRoot, `${graphDriverName}-containers`), inner: "userdata" };
+    }
+    const { DockerRootDir } = (await this.#read("/info")) as { DockerRootDir: string };
+    return { parent: join(DockerRootDir, "containers"), inner: "" };
   }
 
   /** Reports the id of each container that may have changed after `since`. Settles when the stream ends. */

@@ -2,7 +2,8 @@
  * Keeps the list of labelled containers, in the privileged parent: whoever can open the engine's socket
  * is as good as root.
  */
-import { closeSync, fstatSync, readFileSync, statSync } from "node:fs";
+import { closeSync, existsSync, fstatSync, statSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
 import { readResolvers } from "../dns/resolv-conf.ts";
 import {
@@ -12,6 +13,7 @@ import {
   type PublishedPort,
 } from "./contract.ts";
 import type { EngineClient, InspectedContainer } from "./engine-client.ts";
+import { LookupHold } from "./lookup-hold.ts";
 import { currentAddresses, openNamespace, unlessGone, within } from "./namespaces.ts";
 import type { Privileged } from "./privileged.ts";
 import { isAddress, isPort } from "./rules.ts";
@@ -38,7 +40,7 @@ interface Known {
 
 export interface EngineWatcherOptions {
   readonly client: EngineClient;
-  readonly privileged: Pick<Privileged, "adopt" | "abandon" | "expose">;
+  readonly privileged: Pick<Privileged, "adopt" | "abandon" | "expose" | "whenCaptured">;
   readonly onState: (state: EngineState) => void;
 }
 
@@ -49,6 +51,11 @@ export class EngineWatcher {
   /** The paths that the agent was given, by inode. */
   readonly #paths = new Map<number, string>();
   readonly #changed = new Set<string>();
+  /** For labelled containers that have not started yet: the container whose network each will use. */
+  readonly #futureOwners = new Map<string, string>();
+  #hold: LookupHold | undefined;
+  /** Resolves after a synchronization that has not begun yet. */
+  #nextSync = Promise.withResolvers<void>();
   #wake = Promise.withResolvers<void>();
   #adopted = 0;
   #hasListed = false;
@@ -93,15 +100,41 @@ export class EngineWatcher {
       });
     const timer = setInterval(changeAll, RESYNC_MS);
     signal.addEventListener("abort", () => clearInterval(timer));
+    await this.#holdLookups();
     changeAll();
     while (ending === undefined) {
       this.#wake = Promise.withResolvers();
-      await this.#sync();
+      const { resolve: onSynced } = this.#nextSync;
+      this.#nextSync = Promise.withResolvers();
+      await this.#sync().finally(onSynced);
       if (ending !== undefined) break;
       this.#report("");
       await this.#wake.promise;
     }
     throw ending;
+  }
+
+  async #holdLookups(): Promise<void> {
+    try {
+      const { parent, inner } = await this.#options.client.containerFolders();
+      this.#hold ??= new LookupHold((inode) => this.#whenSettled(inode));
+      this.#hold.follow({ parent: onHost(parent), inner });
+    } catch {
+      // Containers are captured all the same, and the agent reports each that has been quicker.
+    }
+  }
+
+  async #whenSettled(inode: number): Promise<"captured" | "unlabelled"> {
+    if (!this.#paths.has(inode)) {
+      // The engine answers for a starting container only once it runs, whether or not its event has arrived.
+      for (const [id, known] of this.#known) if (!isRunning(known)) this.#changed.add(id);
+      this.#wake.resolve();
+      await this.#nextSync.promise;
+    }
+    const path = this.#paths.get(inode);
+    if (path === undefined) return "unlabelled";
+    await this.#options.privileged.whenCaptured(path);
+    return "captured";
   }
 
   async #sync(): Promise<void> {
@@ -110,6 +143,8 @@ export class EngineWatcher {
     const listed = await this.#options.client.list();
     const ids = listed.filter(({ Labels }) => ownLabels(Labels).length > 0).map(({ Id }) => Id);
     for (const id of this.#known.keys()) if (!ids.includes(id)) this.#known.delete(id);
+    for (const id of this.#futureOwners.keys())
+      if (!ids.includes(id)) this.#futureOwners.delete(id);
     let failure: unknown;
     for (const id of ids) {
       try {
@@ -121,13 +156,21 @@ export class EngineWatcher {
       }
     }
     this.#dropEnded();
+    const owners = [...this.#known.values()].flatMap((known) => known?.ownerId ?? []);
+    const wanted = new Set([...ids, ...owners, ...this.#futureOwners.values()]);
+    this.#hold?.update(new Set(listed.map(({ Id }) => Id)), wanted);
     if (failure !== undefined) throw failure;
   }
 
   async #inspect(id: string): Promise<Known | undefined> {
     const { client } = this.#options;
     const inspected = await client.inspect(id);
-    if (inspected === undefined || !(inspected.State.Pid > 0)) return undefined;
+    if (inspected === undefined) return undefined;
+    const owner = await this.#ownerOf(inspected);
+    if (/^(?:created|configured|initialized)$/.test(inspected.State.Status))
+      this.#futureOwners.set(id, owner.Id);
+    else this.#futureOwners.delete(id);
+    if (!(inspected.State.Pid > 0)) return undefined;
     const { Name, Image, State, Config, ResolvConfPath } = inspected;
     const inherited = this.#known.get(id)?.container.imageLabels;
     const labels = Object.fromEntries(ownLabels(Config.Labels));
@@ -136,9 +179,8 @@ export class EngineWatcher {
       ownLabels(await client.imageLabels(Image))
         .filter(([name, value]) => labels[name] === value)
         .map(([name]) => name);
-    const owner = await this.#ownerOf(inspected);
     // The engine's own file, not one that the container could replace with a link.
-    const resolvConf = ResolvConfPath ? readHostFile(ResolvConfPath) : "";
+    const resolvConf = ResolvConfPath ? await readHostFile(ResolvConfPath) : "";
     const unread = resolvConf === undefined ? unreadable(ResolvConfPath) : "";
     const descriptor = unlessGone(() => openNamespace(`/proc/${State.Pid}/ns/net`));
     const inode = descriptor === undefined ? undefined : fstatSync(descriptor).ino;
@@ -188,9 +230,7 @@ export class EngineWatcher {
   /** Needs no engine: another container may get the address of one that ends while the engine is away. */
   #dropEnded(): void {
     for (const [id, known] of this.#known) {
-      if (known === undefined) continue;
-      const inode = unlessGone(() => statSync(`/proc/${known.pid}/ns/net`).ino);
-      if (inode !== known.inode) this.#known.set(id, undefined);
+      if (!isRunning(known)) this.#known.set(id, undefined);
     }
     const used = new Set([...this.#known.values()].map((known) => known?.inode));
     for (const [inode, path] of this.#paths) {
@@ -222,6 +262,11 @@ export class EngineWatcher {
   }
 }
 
+function isRunning(known: Known | undefined): boolean {
+  if (known === undefined) return false;
+  return unlessGone(() => statSync(`/proc/${known.pid}/ns/net`).ino) === known.inode;
+}
+
 function ownLabels(
   labels: Readonly<Record<string, string>> | null | undefined,
 ): [string, string][] {
@@ -229,9 +274,12 @@ function ownLabels(
 }
 
 /** A parent in a container has other mounts than the engine, but sees the host's first process. */
-function readHostFile(path: string): string | undefined {
-  const read = (root: string) => unlessGone(() => readFileSync(root + path, "utf8"));
-  return read("") ?? read("/proc/1/root");
+function onHost(path: string): string {
+  return existsSync(path) ? path : `/proc/1/root${path}`;
+}
+
+function readHostFile(path: string): Promise<string | undefined> {
+  return readFile(onHost(path), "utf8").catch(() => undefined);
 }
 
 function unreadable(resolvConf = ""): string {

@@ -70,6 +70,11 @@ export class Privileged {
     return entered;
   }
 
+  /** Resolves once the adopted container's lookups are captured. */
+  async whenCaptured(path: string): Promise<void> {
+    await this.#entered.get(path)?.start?.captured;
+  }
+
   /** For all adopted namespaces. */
   expose(exposures: readonly Exposure[]): void {
     this.#published?.expose(exposures);
