@@ -3,7 +3,7 @@
  * used: its errors neither suggest the nearest flag nor show the command's usage.
  */
 import { parseArgs } from "node:util";
-import { closest } from "../agent/registrations/closest.ts";
+import { closest } from "../core/schema/closest.ts";
 import { type Command, type Flag, FlagReader, flagsOf, usageError } from "./command.ts";
 import { usageLine } from "./help.ts";
 

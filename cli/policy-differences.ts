@@ -1,7 +1,8 @@
 /** Compares two versions of an object field by field, so that order and formatting do not matter. */
-import { pathText } from "../agent/policies/problems.ts";
+
+import type { Path } from "../core/schema/problem.ts";
+import { pathText } from "../core/schema/problem.ts";
 import { isRecord } from "../core/trust/fields.ts";
-import type { Path } from "../policies/documents/schema.ts";
 import type { Terminal } from "./terminal.ts";
 import { printable } from "./text-table.ts";
 

@@ -1,5 +1,5 @@
 /** Kinds as people type them: httproute, httproutes or HTTPRoute. */
-import { closest } from "../agent/registrations/closest.ts";
+import { closest } from "../core/schema/closest.ts";
 import { API_VERSIONS } from "../policies/documents/kinds.ts";
 import { usageError } from "./command.ts";
 

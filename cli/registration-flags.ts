@@ -4,8 +4,8 @@
  */
 
 import { InvalidValue, readDialAddress, readDuration, readPair } from "../agent/config/values.ts";
-import { closest } from "../agent/registrations/closest.ts";
 import { isLabel } from "../core/names.ts";
+import { closest } from "../core/schema/closest.ts";
 import { SERVICE_PROTOCOLS } from "../core/types.ts";
 import { type Flag, type FlagReader, usageError } from "./command.ts";
 

@@ -2,7 +2,7 @@
  * The table of commands. A command's module is loaded on demand, so that no command pays for
  * another; help and completion load all.
  */
-import { closest } from "../agent/registrations/closest.ts";
+import { closest } from "../core/schema/closest.ts";
 import { COMMON_FLAGS, type Command, usageError } from "./command.ts";
 
 interface Entry {

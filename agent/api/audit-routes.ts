@@ -1,8 +1,8 @@
 /** Routes of the local API for the audit log, reports and requirements. */
 import { isLabel } from "../../core/names.ts";
+import { describeProblem, pathText } from "../../core/schema/problem.ts";
 import { problemsOfRequirements, type Requirements } from "../../policies/requirements/schema.ts";
 import { USAGE_DAYS_MAX } from "../audit/usage.ts";
-import { describeProblem, pathText } from "../policies/problems.ts";
 import { notALabel } from "../registrations/schema.ts";
 import { ApiError, invalidBody } from "./problem.ts";
 import type { ApiCall, Route } from "./route.ts";

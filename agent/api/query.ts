@@ -1,5 +1,5 @@
 /** Parses query parameters strictly: unknown, repeated or malformed ones are errors. */
-import { closest } from "../registrations/closest.ts";
+import { closest } from "../../core/schema/closest.ts";
 import { ApiError } from "./problem.ts";
 
 export class QueryParameters {

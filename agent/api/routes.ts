@@ -2,9 +2,9 @@
 
 import { isLabel } from "../../core/names.ts";
 import type { DecisionRecord } from "../../core/record.ts";
+import { closest } from "../../core/schema/closest.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { parseHostPort } from "../../transport/addresses.ts";
-import { closest } from "../registrations/closest.ts";
 import { notALabel, readRegistration } from "../registrations/schema.ts";
 import { AUDIT_ROUTES } from "./audit-routes.ts";
 import { CAPTURE_ROUTES } from "./capture-routes.ts";

@@ -1,7 +1,7 @@
 /** Reads what the labels of a container say about its place in the mesh. */
 import { parseServiceName, serviceKey } from "../../core/names.ts";
+import { closest } from "../../core/schema/closest.ts";
 import type { Container } from "../../transport/capture/contract.ts";
-import { closest } from "../registrations/closest.ts";
 import type { Registration } from "../registrations/registration.ts";
 import { readRegistration } from "../registrations/schema.ts";
 

@@ -2,7 +2,7 @@
  * Settings as given, unparsed and with their source. Flags, variables and the keys of the YAML file
  * share this form, so the same rules and messages apply to all three.
  */
-import { closest } from "../registrations/closest.ts";
+import { closest } from "../../core/schema/closest.ts";
 import { OTHER_VARIABLES } from "./other-variables.ts";
 import { SETTING_KEYS, SETTINGS, type SettingKey, variableOf } from "./settings.ts";
 

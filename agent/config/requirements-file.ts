@@ -2,9 +2,9 @@
 import { readFileSync } from "node:fs";
 import { type Document, isNode, LineCounter, parseAllDocuments } from "yaml";
 import { decodeFileText } from "../../core/file-text.ts";
-import type { Problem } from "../../policies/documents/schema.ts";
+import { closest } from "../../core/schema/closest.ts";
+import type { Problem } from "../../core/schema/problem.ts";
 import { problemsOfRequirements, type Requirements } from "../../policies/requirements/schema.ts";
-import { closest } from "../registrations/closest.ts";
 import { explainYamlErrors, explainYamlWarnings, problemOfEncoding } from "./yaml-errors.ts";
 
 /** Either the requirements, or at least one problem. */

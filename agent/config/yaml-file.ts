@@ -16,7 +16,7 @@ import {
   type YAMLMap,
 } from "yaml";
 import { decodeFileText } from "../../core/file-text.ts";
-import { closest } from "../registrations/closest.ts";
+import { closest } from "../../core/schema/closest.ts";
 import { kindOf } from "../registrations/fields.ts";
 import type { Registration } from "../registrations/registration.ts";
 import { readDeclared } from "./declared.ts";

@@ -1,5 +1,6 @@
 /** Whom lists of revoked certificates affect, and which members cannot enforce them all. */
 import { shortId } from "../../core/names.ts";
+import { closest } from "../../core/schema/closest.ts";
 import {
   type Certificate,
   isRevokedAt,
@@ -16,7 +17,6 @@ import {
 import type { NodeId, WallMillis } from "../../core/types.ts";
 import { isLive, type KnownMesh } from "../../membership/trust/contract.ts";
 import type { Credentials } from "../../membership/trust/credentials.ts";
-import { closest } from "../registrations/closest.ts";
 
 type Mesh = Pick<KnownMesh, "members" | "documentOf">;
 

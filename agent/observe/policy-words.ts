@@ -4,7 +4,7 @@ import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { formatShare } from "../../observe/format.ts";
 import { rulesOf } from "../../policies/access/rules.ts";
-import type { RateLimitSpec } from "../../policies/limits/rate-limits.ts";
+import type { RateLimitSpec } from "../../policies/documents/rate-limits.ts";
 import { specOf } from "../../policies/privacy/data-rules.ts";
 import type { Route } from "../../policies/routes/route.ts";
 

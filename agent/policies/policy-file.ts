@@ -14,13 +14,15 @@ import {
   parseAllDocuments,
 } from "yaml";
 import type { PolicyObject } from "../../core/policy.ts";
+import { closest } from "../../core/schema/closest.ts";
+import type { Path, Problem } from "../../core/schema/problem.ts";
+import { describeProblem, pathText } from "../../core/schema/problem.ts";
 import {
   classifyForeign,
   type ForeignObject,
   findForeignAnnotations,
 } from "../../policies/documents/foreign-kinds.ts";
 import { API_VERSIONS, problemsOf } from "../../policies/documents/kinds.ts";
-import type { Path, Problem } from "../../policies/documents/schema.ts";
 import { slipsOf } from "../../policies/documents/slips.ts";
 import { reviewOf } from "../../policies/review/review.ts";
 import {
@@ -28,9 +30,7 @@ import {
   explainYamlWarnings,
   problemOfEncoding,
 } from "../config/yaml-errors.ts";
-import { closest } from "../registrations/closest.ts";
 import { splitJsonStream } from "./json-stream.ts";
-import { describeProblem, pathText } from "./problems.ts";
 import { withReadKeys } from "./read-keys.ts";
 
 export interface PolicyFile {

@@ -2,11 +2,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { GrapevineError } from "../../core/errors.ts";
 import type { PolicyKey, PolicyObject } from "../../core/policy.ts";
+import { describeProblem, pathText } from "../../core/schema/problem.ts";
 import { keyOf } from "../../membership/policies/policy-store.ts";
 import { keyOfObject, problemsOf } from "../../policies/documents/kinds.ts";
 import { type WantedPolicy, wantedPolicies } from "./changes.ts";
 import { checkObject } from "./policy-file.ts";
-import { describeProblem, pathText } from "./problems.ts";
 import { withReadKeys } from "./read-keys.ts";
 
 export function titleOf({ kind, namespace, name }: Omit<PolicyKey, "group">): string {

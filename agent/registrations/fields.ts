@@ -3,7 +3,7 @@
  * their paths. Unknown fields are errors too, with a suggestion: a typo such as "wieght" must not
  * be silently ignored.
  */
-import { closest } from "./closest.ts";
+import { closest } from "../../core/schema/closest.ts";
 
 export interface Problem {
   /** The field, such as "ports[0].port" or "check.path"; "" for the whole value. */

@@ -3,8 +3,8 @@
 import type { ServiceShape } from "../../agent/api/shapes.ts";
 import { readHostPort } from "../../agent/config/values.ts";
 import type { Forward } from "../../agent/listeners/service-listener.ts";
-import { closest } from "../../agent/registrations/closest.ts";
 import { serviceKey } from "../../core/names.ts";
+import { closest } from "../../core/schema/closest.ts";
 import { formatHostPort } from "../../transport/addresses.ts";
 import { type Call, type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";

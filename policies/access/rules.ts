@@ -2,10 +2,10 @@
 
 import type { ArrivedHead } from "../../core/inbound/inbound-policy.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
+import type { Problem } from "../../core/schema/problem.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { compileWildcard, matchesWildcard } from "../../core/wildcard.ts";
 import { ACCESS_POLICY_FIELDS, ACCESS_RULE } from "../documents/access-policies.ts";
-import type { Problem } from "../documents/schema.ts";
 import { meantPath } from "./meant-path.ts";
 
 type Condition = (text: string) => boolean;

@@ -1,5 +1,13 @@
 /** AccessPolicy: who may call the services of a namespace, and what. */
-import { boolean, integer, isAbsent, list, object, type Rule, text } from "./schema.ts";
+import {
+  boolean,
+  integer,
+  isAbsent,
+  list,
+  object,
+  type Rule,
+  text,
+} from "../../core/schema/schema.ts";
 import { TARGET_REFS_WITH_ACTORS } from "./targets.ts";
 
 const RULES_MAX = 64;

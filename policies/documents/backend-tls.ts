@@ -1,22 +1,21 @@
 /** BackendTLSPolicy (Gateway API): the instances of a Service speak TLS, and how to verify them. */
+import {
+  choice,
+  type Infer,
+  isAbsent,
+  labels,
+  list,
+  object,
+  type Rule,
+  text,
+} from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { HOSTNAME, LOCAL_REF, OBJECT_NAME, PRECISE_HOSTNAME, SECTION_NAME } from "./references.ts";
-import { choice, isAbsent, labels, list, object, type Rule, type Schema, text } from "./schema.ts";
 
 export const BACKEND_TLS_KIND = "BackendTLSPolicy";
 
-export interface AuthorityRef {
-  readonly group: string;
-  readonly kind: string;
-  readonly name: string;
-}
-
-export interface TlsValidation {
-  readonly hostname: string;
-  readonly caCertificateRefs?: readonly AuthorityRef[];
-  readonly wellKnownCACertificates?: "System";
-  readonly subjectAltNames?: readonly { readonly hostname?: string; readonly uri?: string }[];
-}
+export type AuthorityRef = Infer<typeof LOCAL_REF>;
+export type TlsValidation = Infer<ReturnType<typeof tlsValidation>>;
 
 const nameOfType: Rule = (name, blame) => {
   const [needed, other] = name["type"] === "URI" ? ["uri", "hostname"] : ["hostname", "uri"];
@@ -36,7 +35,7 @@ const ALTERNATIVE_NAME = object(
 );
 
 /** XBackend has these fields, too. */
-export function tlsValidation(...rules: readonly Rule[]): Schema {
+export function tlsValidation(...rules: readonly Rule[]) {
   const fields = {
     hostname: PRECISE_HOSTNAME,
     wellKnownCACertificates: choice("System"),

@@ -1,14 +1,14 @@
 /** Conditions on headers and query parameters, in routes and other policies. */
+import { type Blame, choice, type Infer, list, object } from "../../core/schema/schema.ts";
 import { validatePattern } from "./pattern.ts";
 import { HEADER_NAME, headerValue } from "./references.ts";
-import { type Blame, choice, list, object, type Schema } from "./schema.ts";
 
-export function blamePattern(source: unknown, blame: Blame, field: string): void {
-  const fault = validatePattern(source as string);
+export function blamePattern(source: string, blame: Blame, field: string): void {
+  const fault = validatePattern(source);
   if (fault !== undefined) blame(fault, field);
 }
 
-export function conditions(valueLengthMax: number): Schema {
+export function conditions(valueLengthMax: number) {
   const condition = object(
     {
       type: choice("Exact", "RegularExpression"),
@@ -22,3 +22,5 @@ export function conditions(valueLengthMax: number): Schema {
   );
   return list(condition, { max: 16, unique: "name" });
 }
+
+export type ConditionSpec = Infer<ReturnType<typeof conditions>>[number];

@@ -1,7 +1,16 @@
 /** What Grapevine knows of the core kinds of Kubernetes. */
+import {
+  anything,
+  isAbsent,
+  labels,
+  lenient,
+  list,
+  object,
+  type Schema,
+  shaped,
+} from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { PORT } from "./references.ts";
-import { anything, isAbsent, labels, lenient, list, object, type Schema } from "./schema.ts";
 
 /** The only keys of these kinds that the mesh stores. */
 export const READ_KEYS: ReadonlyMap<string, readonly string[]> = new Map([
@@ -20,11 +29,12 @@ const SERVICE_PORT = object({
   ...unchecked("name", "targetPort", "protocol", "appProtocol", "nodePort"),
 });
 
-const portNumbers = list((value, path, problems) => {
+const portNumber = shaped(SERVICE_PORT, (value, path, problems) => {
   const port = isRecord(value) ? value["port"] : undefined;
   if (port === undefined) problems.push({ path, message: "port is missing" });
   else PORT(port, [...path, "port"], problems);
-}, PORTS);
+});
+const portNumbers = list(portNumber, PORTS);
 
 export const SERVICE = lenient(
   object({
@@ -45,3 +55,13 @@ export const SERVICE = lenient(
 );
 
 export const NAMESPACE_SPEC = lenient(object(unchecked("finalizers")));
+
+/** The fields of a Service that the mesh reads. Its schema checks only the port numbers. */
+export interface ServiceSpec {
+  readonly selector?: unknown;
+  readonly ports?: readonly {
+    readonly port: number;
+    readonly targetPort?: number | string;
+    readonly appProtocol?: string;
+  }[];
+}

@@ -1,6 +1,14 @@
 /** DataPolicy: what may be recorded of the requests to a service, and where they may go. */
+import {
+  choice,
+  type Infer,
+  isAbsent,
+  list,
+  object,
+  type Rule,
+  text,
+} from "../../core/schema/schema.ts";
 import { HEADER_NAME } from "./references.ts";
-import { choice, isAbsent, list, object, type Rule, text } from "./schema.ts";
 import { TARGET_REFS_WITH_ACTORS } from "./targets.ts";
 
 export const DATA_POLICY_KIND = "DataPolicy";
@@ -43,9 +51,4 @@ export const DATA_POLICY = object(
   },
 );
 
-export interface DataPolicySpec {
-  readonly paths?: readonly string[];
-  readonly clientAddresses?: "Full" | "Masked" | "Hidden";
-  readonly regions?: readonly string[];
-  readonly egress?: { readonly removeHeaders: readonly string[] };
-}
+export type DataPolicySpec = Infer<typeof DATA_POLICY>;

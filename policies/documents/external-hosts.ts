@@ -1,24 +1,13 @@
 /** XBackend (Gateway API): a server outside the mesh, and the protocol to use with it. */
-import { type TlsValidation, tlsValidation } from "./backend-tls.ts";
+import { choice, type Infer, isAbsent, object, type Rule, text } from "../../core/schema/schema.ts";
+import { tlsValidation } from "./backend-tls.ts";
 import { OBJECT_REF, PORT, PRECISE_HOSTNAME } from "./references.ts";
-import { choice, isAbsent, object, type Rule, text } from "./schema.ts";
 
 /** The API group of Gateway API's experimental kinds. */
 export const EXPERIMENTAL_GROUP = "gateway.networking.x-k8s.io";
 export const EXTERNAL_HOST_KIND = "XBackend";
 
 const PROTOCOLS = ["HTTP", "HTTP11", "HTTP2", "H2C", "GRPC", "TCP", "WSS", "MCP"] as const;
-
-export interface ExternalHostSpec {
-  readonly port: { readonly number?: number; readonly port?: number };
-  readonly externalHostname: { readonly hostname: string };
-  readonly protocol?: (typeof PROTOCOLS)[number];
-  readonly tls?: {
-    readonly mode: "None" | "ServerOnly" | "ClientAndServer";
-    readonly clientCertificateRef?: { readonly name: string };
-    readonly validation?: TlsValidation;
-  };
-}
 
 const isOutside: Rule = ({ hostname }, blame) => {
   const name = String(hostname);
@@ -82,3 +71,5 @@ export const EXTERNAL_HOST = object(
   ["type", "port", "externalHostname"],
   TLS_BY_PROTOCOL,
 );
+
+export type ExternalHostSpec = Infer<typeof EXTERNAL_HOST>;

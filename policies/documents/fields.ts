@@ -1,6 +1,8 @@
 /** Selects fields of an object, whatever their types: stored objects may have any shape. */
+
+import type { Path } from "../../core/schema/problem.ts";
+import { isAbsent } from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
-import { isAbsent, type Path } from "./schema.ts";
 
 export interface Field {
   readonly path: Path;

@@ -1,5 +1,19 @@
 /** The filters of HTTPRoute and GRPCRoute. */
 import {
+  boolean,
+  choice,
+  type Infer,
+  integer,
+  list,
+  type ObjectOf,
+  object,
+  type Rule,
+  refine,
+  type Schema,
+  shaped,
+  text,
+} from "../../core/schema/schema.ts";
+import {
   BACKEND,
   HEADER_NAME,
   headerValue,
@@ -7,17 +21,6 @@ import {
   PORT,
   PRECISE_HOSTNAME,
 } from "./references.ts";
-import {
-  boolean,
-  choice,
-  integer,
-  list,
-  object,
-  type Rule,
-  type Schema,
-  shaped,
-  text,
-} from "./schema.ts";
 
 export const METHODS = [
   "GET",
@@ -38,11 +41,11 @@ const HOP_FIELDS = [
   ...["transfer-encoding", "upgrade"],
 ];
 
-const CHANGEABLE_NAME: Schema = (value, path, problems) => {
+const CHANGEABLE_NAME = shaped<string>(HEADER_NAME, (value, path, problems) => {
   HEADER_NAME(value, path, problems);
   if (!HOP_FIELDS.includes(String(value).toLowerCase())) return;
   problems.push({ path, message: `${value} is set by every proxy and cannot be changed` });
-};
+});
 
 const HEADERS = list(
   object({ name: CHANGEABLE_NAME, value: headerValue(4_096) }, ["name", "value"]),
@@ -84,7 +87,7 @@ const MIRROR = object(
       { numerator: integer(0, 2 ** 31), denominator: integer(1, 2 ** 31) },
       ["numerator"],
       ({ numerator, denominator = 100 }, blame) => {
-        if ((numerator as number) <= (denominator as number)) return;
+        if (numerator <= denominator) return;
         blame(`must not exceed the denominator ${denominator}`, "numerator");
       },
     ),
@@ -146,7 +149,7 @@ const EXTERNAL_AUTH = object(
   ["protocol", "backendRef"],
 );
 
-const HTTP_FILTERS: Readonly<Record<string, Schema>> = {
+const HTTP_FILTERS = {
   requestHeaderModifier: HEADER_MODIFIER,
   responseHeaderModifier: HEADER_MODIFIER,
   requestMirror: MIRROR,
@@ -163,7 +166,7 @@ const HTTP_FILTERS: Readonly<Record<string, Schema>> = {
   extensionRef: LOCAL_REF,
 };
 
-const GRPC_FILTERS: Readonly<Record<string, Schema>> = {
+const GRPC_FILTERS = {
   requestHeaderModifier: HEADER_MODIFIER,
   responseHeaderModifier: HEADER_MODIFIER,
   requestMirror: MIRROR,
@@ -177,36 +180,41 @@ function typeOf(field: string): string {
   return field.charAt(0).toUpperCase() + field.slice(1);
 }
 
+export type Filter = { readonly type: string } & ObjectOf<typeof HTTP_FILTERS>;
+export type HeaderModifier = Infer<typeof HEADER_MODIFIER>;
+export type PathModifier = Infer<typeof PATH_MODIFIER>;
+export type RequestRedirect = Infer<typeof HTTP_FILTERS.requestRedirect>;
+export type RequestMirror = Infer<typeof MIRROR>;
+export type CorsFilter = Infer<typeof CORS>;
+
 const REPEATABLE = ["RequestMirror", "ExtensionRef"];
 
 /** Up to 16 filters, each with exactly the field that corresponds to its type. */
-function filters(fields: Readonly<Record<string, Schema>>): Schema {
+function filters(fields: Partial<typeof HTTP_FILTERS>): Schema<readonly Filter[]> {
   const types = new Map(Object.keys(fields).map((field) => [typeOf(field), field]));
-  const filter = object({ type: choice(...types.keys()), ...fields }, ["type"], (value, blame) => {
-    const wanted = types.get(value["type"] as string) as string;
-    if (value[wanted] === undefined) blame(`${wanted} is missing; type ${value["type"]} needs it`);
-    for (const field of Object.keys(fields)) {
-      if (field === wanted || value[field] === undefined) continue;
-      blame(`does not belong to type ${value["type"]}`, field);
-    }
-  });
-  const all = list(filter, { max: 16 });
-  return shaped({ item: filter }, (value, path, problems) => {
-    const count = problems.length;
-    all(value, path, problems);
-    if (problems.length > count) return;
+  const filter = object(
+    { type: choice(...types.keys()), ...(fields as typeof HTTP_FILTERS) },
+    ["type"],
+    (value: Readonly<Record<string, unknown>>, blame) => {
+      const wanted = types.get(value["type"] as string) as string;
+      if (value[wanted] === undefined)
+        blame(`${wanted} is missing; type ${value["type"]} needs it`);
+      for (const field of Object.keys(fields)) {
+        if (field === wanted || value[field] === undefined) continue;
+        blame(`does not belong to type ${value["type"]}`, field);
+      }
+    },
+  );
+  return refine(list(filter, { max: 16 }), (all, blame) => {
     const seen = new Set<string>();
-    for (const [at, { type }] of (value as { type: string }[]).entries()) {
+    for (const [at, { type }] of all.entries()) {
       if (seen.has(type) && !REPEATABLE.includes(type)) {
-        problems.push({
-          path: [...path, at, "type"],
-          message: `${type} may appear once in a rule`,
-        });
+        blame(`${type} may appear once in a rule`, at, "type");
       }
       seen.add(type);
     }
     if (seen.has("RequestRedirect") && seen.has("URLRewrite")) {
-      problems.push({ path, message: "RequestRedirect and URLRewrite exclude each other" });
+      blame("RequestRedirect and URLRewrite exclude each other");
     }
   });
 }

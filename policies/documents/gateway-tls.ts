@@ -1,7 +1,8 @@
 /** The TLS settings of a whole Gateway: which client certificates its listeners require, and which one it presents. */
+
+import { choice, isAbsent, list, object, type Rule } from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { OBJECT_REF, PORT } from "./references.ts";
-import { choice, isAbsent, list, object, type Rule } from "./schema.ts";
 
 const VALIDATION = object(
   {

@@ -1,4 +1,15 @@
 /** Gateway, GatewayClass and ReferenceGrant. */
+import {
+  anything,
+  choice,
+  type Infer,
+  labels,
+  lenient,
+  list,
+  object,
+  type Rule,
+  text,
+} from "../../core/schema/schema.ts";
 import { GATEWAY_TLS } from "./gateway-tls.ts";
 import { LABEL_SELECTOR } from "./label-selector.ts";
 import {
@@ -11,7 +22,6 @@ import {
   PORT,
   SECTION_NAME,
 } from "./references.ts";
-import { anything, choice, labels, lenient, list, object, type Rule, text } from "./schema.ts";
 
 const DOMAIN_PATH = /^[a-z0-9.-]+\/[A-Za-z0-9/._~%!$&'()*+,;=:-]+$/;
 
@@ -64,8 +74,8 @@ const LISTENER = object(
   },
   ["name", "port", "protocol"],
   ({ protocol: given, tls, hostname }, blame) => {
-    const protocol = (given as string).toUpperCase();
-    const { mode } = (tls ?? {}) as { readonly mode?: string };
+    const protocol = given.toUpperCase();
+    const mode = tls?.mode;
     if (["HTTP", "TCP", "UDP"].includes(protocol) && tls !== undefined) {
       blame(`does not belong to protocol ${protocol}`, "tls");
     }
@@ -80,16 +90,12 @@ const LISTENER = object(
   },
 );
 
-interface LooseListener {
-  readonly name: string;
-  readonly port: number;
-  readonly protocol: string;
-  readonly hostname?: string;
-}
-
-const areDistinct: Rule = ({ listeners }, blame) => {
+const areDistinct: Rule<{ readonly listeners: readonly ListenerSpec[] }> = (
+  { listeners },
+  blame,
+) => {
   const seen = new Map<string, string>();
-  for (const [at, listener] of (listeners as LooseListener[]).entries()) {
+  for (const [at, listener] of listeners.entries()) {
     const { name, port, protocol, hostname = "" } = listener;
     const key = `${port} ${protocol.toUpperCase()} ${hostname}`;
     const other = seen.get(key);
@@ -127,3 +133,8 @@ export const LISTENER_SET = object(
   ["parentRef", "listeners"],
   areDistinct,
 );
+
+export type GrantSpec = Infer<typeof REFERENCE_GRANT>;
+export type ListenerSpec = Infer<typeof LISTENER>;
+export type GatewaySpec = Infer<typeof GATEWAY>;
+export type ListenerSetSpec = Infer<typeof LISTENER_SET>;

@@ -1,36 +1,37 @@
 /** Fault: injects faults into a share of a service's attempts for a limited time. */
+
 import type { PolicyObject } from "../../core/policy.ts";
+import {
+  choice,
+  type Infer,
+  integer,
+  isAbsent,
+  list,
+  object,
+  satisfying,
+  shaped,
+} from "../../core/schema/schema.ts";
 import type { WallMillis } from "../../core/types.ts";
-import type { ConditionSpec } from "../routes/specs.ts";
 import { conditions } from "./conditions.ts";
 import { durationMs } from "./duration.ts";
 import { DURATION, OBJECT_NAME } from "./references.ts";
-import { choice, integer, isAbsent, list, object, type Schema } from "./schema.ts";
 import { TARGET_REFS } from "./targets.ts";
 
 export const FAULT_KIND = "Fault";
 /** A forgotten fault must end within a day. */
 const EXPIRES_MS_MAX = 24 * 3_600_000;
 
-export interface InjectedFaultSpec {
-  readonly expires: string;
-  /** The share of attempts affected; default 100. */
-  readonly percent?: number;
-  readonly instances?: readonly string[];
-  /** Only requests that meet all of these are affected. */
-  readonly headers?: readonly ConditionSpec[];
-  readonly delay?: string;
-  readonly abort?: number;
-  readonly reset?: true;
-  readonly blackhole?: true;
-}
+const ENDS = ["abort", "reset", "blackhole"] as const;
 
-const ENDS = ["abort", "reset", "blackhole"];
+const PERCENT = satisfying<number>(
+  { type: "number", exclusiveMinimum: 0, maximum: 100 },
+  "must be a number above 0, and at most 100",
+  (value) => typeof value === "number" && value > 0 && value <= 100,
+);
 
-const PERCENT: Schema = (value, path, faults) => {
-  if (typeof value === "number" && value > 0 && value <= 100) return;
-  faults.push({ path, message: "must be a number above 0, and at most 100" });
-};
+const TRUE = shaped<true>({ json: { const: true } }, (value, path, problems) => {
+  if (value !== true) choice("true")(value, path, problems);
+});
 
 export const INJECTED_FAULT = object(
   {
@@ -41,15 +42,15 @@ export const INJECTED_FAULT = object(
     headers: conditions(4_096),
     delay: DURATION,
     abort: integer(400, 599),
-    reset: choiceOfTrue(),
-    blackhole: choiceOfTrue(),
+    reset: TRUE,
+    blackhole: TRUE,
   },
   ["targetRefs", "expires"],
   (spec, blame) => {
     const ends = ENDS.filter((field) => !isAbsent(spec[field]));
     const [, second] = ends;
     if (second !== undefined) blame(`cannot be combined with ${ends[0]}`, second);
-    if (ends.length > 0 || !isAbsent(spec["delay"])) return;
+    if (ends.length > 0 || !isAbsent(spec.delay)) return;
     blame("needs delay, abort, reset or blackhole, such as delay: 300ms");
   },
   ({ expires, headers }, blame) => {
@@ -59,18 +60,13 @@ export const INJECTED_FAULT = object(
         "headers",
       );
     }
-    const ms = durationMs(expires as string);
+    const ms = durationMs(expires);
     if (ms > EXPIRES_MS_MAX) blame("must be 24h at most, so that no fault is forgotten", "expires");
     if (ms === 0) blame("must not be 0; delete the fault instead", "expires");
   },
 );
 
-function choiceOfTrue(): Schema {
-  const yes = choice("true");
-  return (value, path, faults) => {
-    if (value !== true) yes(value, path, faults);
-  };
-}
+export type InjectedFaultSpec = Infer<typeof INJECTED_FAULT>;
 
 interface Version {
   readonly kind: string;

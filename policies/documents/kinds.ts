@@ -4,6 +4,8 @@
  */
 
 import type { PolicyDocument, PolicyKey, PolicyObject } from "../../core/policy.ts";
+import type { Problem } from "../../core/schema/problem.ts";
+import { anything, isAbsent, labels, object, type Schema, text } from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { ACCESS_POLICY } from "./access-policies.ts";
 import { BACKEND_TLS_KIND, BACKEND_TLS_POLICY } from "./backend-tls.ts";
@@ -15,7 +17,6 @@ import { FAULT_KIND, INJECTED_FAULT } from "./injected-faults.ts";
 import { RATE_LIMIT } from "./rate-limits.ts";
 import { NAMESPACE, OBJECT_NAME } from "./references.ts";
 import { GRPC_ROUTE, HTTP_ROUTE, TCP_ROUTE, TLS_ROUTE } from "./routes.ts";
-import { anything, isAbsent, labels, object, type Problem, type Schema, text } from "./schema.ts";
 import { SERVICE_POLICY } from "./service-policies.ts";
 
 export const GATEWAY_GROUP = "gateway.networking.k8s.io";
@@ -158,7 +159,10 @@ function schemaOf({ fields, required, hasNamespace }: Kind): Schema {
   const namespace = hasNamespace ? { namespace: NAMESPACE } : {};
   const metadata = object({ name: OBJECT_NAME, ...namespace, ...METADATA }, ["name"]);
   const head = { apiVersion: text("a version", /^/, 253), kind: anything, metadata };
-  return object({ ...head, ...fields, status: anything }, ["metadata", ...required]);
+  return object<Kind["fields"], string>({ ...head, ...fields, status: anything }, [
+    "metadata",
+    ...required,
+  ]);
 }
 
 function apiVersionOf(group: string, version: string): string {

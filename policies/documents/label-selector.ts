@@ -1,16 +1,17 @@
 /** Kubernetes' label selectors, by which Gateways choose namespaces, and NetworkPolicy objects pods. */
-import { choice, labels, list, object, type Rule, text } from "./schema.ts";
+import {
+  choice,
+  type Infer,
+  labels,
+  list,
+  object,
+  type Rule,
+  text,
+} from "../../core/schema/schema.ts";
 
 export type Labels = Readonly<Record<string, string>>;
 
-export interface LabelSelector {
-  readonly matchLabels?: Labels;
-  readonly matchExpressions?: readonly {
-    readonly key: string;
-    readonly operator: string;
-    readonly values?: readonly string[];
-  }[];
-}
+export type LabelSelector = Infer<typeof LABEL_SELECTOR>;
 
 const valuesFitOperator: Rule = ({ operator, values }, blame) => {
   const hasValues = Array.isArray(values) && values.length > 0;

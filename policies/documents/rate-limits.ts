@@ -1,6 +1,14 @@
 /** RateLimit: limits the traffic to a service, in total or per caller. */
+import {
+  boolean,
+  choice,
+  type Infer,
+  integer,
+  isAbsent,
+  object,
+  satisfying,
+} from "../../core/schema/schema.ts";
 import { DURATION, HEADER_NAME } from "./references.ts";
-import { boolean, choice, integer, isAbsent, object, type Schema } from "./schema.ts";
 import { TARGET_REFS_WITH_ACTORS } from "./targets.ts";
 
 const COUNT_MAX = 1_000_000_000;
@@ -20,12 +28,13 @@ export function quantity(input: unknown): number {
   return Number(digits) * (UNITS[unit] ?? 1);
 }
 
-const BYTES: Schema = (value, path, problems) => {
-  if (quantity(value) >= 1) return;
-  problems.push({ path, message: "must be a number of bytes such as 65536, 512Ki or 10Mi" });
-};
+const BYTES = satisfying<number | string>(
+  { type: ["integer", "string"] },
+  "must be a number of bytes such as 65536, 512Ki or 10Mi",
+  (value) => quantity(value) >= 1,
+);
 
-const KEYS = ["header", "caller", "source"];
+const KEYS = ["header", "caller", "source"] as const;
 
 const LIMIT = object(
   {
@@ -58,7 +67,7 @@ export const RATE_LIMIT = object(
   { targetRefs: TARGET_REFS_WITH_ACTORS, limit: LIMIT, per: PER, dryRun: boolean },
   ["targetRefs", "limit"],
   ({ limit, per }, blame) => {
-    const { requests, bytes, concurrent } = limit as Readonly<Record<string, unknown>>;
+    const { requests, bytes, concurrent } = limit;
     if (isAbsent(per)) return;
     if (isAbsent(requests))
       blame("needs limit.requests, the only limit that can be divided", "per");
@@ -69,3 +78,5 @@ export const RATE_LIMIT = object(
     }
   },
 );
+
+export type RateLimitSpec = Infer<typeof RATE_LIMIT>;

@@ -1,5 +1,13 @@
 /** Schemas for names, references and other values used by all kinds of Gateway API. */
-import { choice, integer, object, type Rule, type Schema, text } from "./schema.ts";
+import {
+  choice,
+  type Infer,
+  integer,
+  object,
+  type Rule,
+  type Schema,
+  text,
+} from "../../core/schema/schema.ts";
 
 const LABEL = "[a-z0-9](?:[a-z0-9-]*[a-z0-9])?";
 const HEADER = /^[A-Za-z0-9!#$%&'*+\-.^_`|~]+$/;
@@ -32,7 +40,7 @@ export const DURATION = text(
 );
 
 /** Excludes characters that could end a header line. */
-export function headerValue(lengthMax: number): Schema {
+export function headerValue(lengthMax: number): Schema<string> {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must not be there.
   return text("the value of an HTTP header", /^[^\u0000-\u0008\u000a-\u001f\u007f]+$/, lengthMax);
 }
@@ -75,10 +83,11 @@ const servicePort: Rule = ({ group = "", kind = "Service", port }, blame) => {
 
 export const BACKEND = object(REFERENCE, ["name"], servicePort);
 
-/** `filters`: only if the kind of route supports them. */
-export function backendRef(filters?: Schema): Schema {
-  const fields = { ...REFERENCE, weight: integer(0, 1_000_000) };
-  return object(filters === undefined ? fields : { ...fields, filters }, ["name"], servicePort);
+const WEIGHTED = { ...REFERENCE, weight: integer(0, 1_000_000) };
+export const WEIGHTED_BACKEND = object(WEIGHTED, ["name"], servicePort);
+
+export function filteredBackend<Filters>(filters: Schema<Filters>) {
+  return object({ ...WEIGHTED, filters }, ["name"], servicePort);
 }
 
 export const LOCAL_REF = object({ group: GROUP, kind: KIND, name: OBJECT_NAME }, [
@@ -103,7 +112,7 @@ export const SESSION_PERSISTENCE = object(
   },
   [],
   ({ cookieConfig, cookie, absoluteTimeout, type, header, sessionName }, blame) => {
-    const { lifetimeType } = (cookie ?? cookieConfig ?? {}) as { lifetimeType?: string };
+    const { lifetimeType } = cookie ?? cookieConfig ?? {};
     if (lifetimeType === "Permanent" && absoluteTimeout === undefined) {
       blame("absoluteTimeout is missing; a permanent cookie needs one");
     }
@@ -112,3 +121,8 @@ export const SESSION_PERSISTENCE = object(
     }
   },
 );
+
+export type ParentRef = Infer<typeof PARENT_REF>;
+export type ObjectRef = Infer<typeof OBJECT_REF>;
+export type BackendObject = Infer<typeof BACKEND>;
+export type SessionSpec = Infer<typeof SESSION_PERSISTENCE>;

@@ -1,16 +1,26 @@
 /** HTTPRoute, GRPCRoute, TCPRoute and TLSRoute, standard and experimental channel. */
+import {
+  choice,
+  type Infer,
+  integer,
+  list,
+  object,
+  type Rule,
+  refine,
+  text,
+} from "../../core/schema/schema.ts";
 import { blamePattern, conditions } from "./conditions.ts";
 import { durationMs } from "./duration.ts";
 import { GRPC_ROUTE_FILTERS, HTTP_ROUTE_FILTERS, METHOD } from "./filters.ts";
 import {
-  backendRef,
   DURATION,
+  filteredBackend,
   HOSTNAME,
   PARENT_REF,
   SECTION_NAME,
   SESSION_PERSISTENCE,
+  WEIGHTED_BACKEND,
 } from "./references.ts";
-import { choice, integer, list, object, type Rule, text } from "./schema.ts";
 
 const MATCHES_PER_ROUTE_MAX = 128;
 const RULES = { min: 1, max: 16, unique: "name" } as const;
@@ -31,12 +41,11 @@ const PATH = object(
     value: text("a path without spaces", /^[^\s]+$/, 1_024),
   },
   [],
-  ({ type, value = "/" }, blame) => {
+  ({ type, value: path = "/" }, blame) => {
     if (type === "RegularExpression") {
-      blamePattern(value, blame, "value");
+      blamePattern(path, blame, "value");
       return;
     }
-    const path = value as string;
     const unsafe =
       UNSAFE_IN_PATH.find((part) => path.includes(part)) ??
       UNSAFE_AT_END.find((part) => path.endsWith(part));
@@ -58,8 +67,8 @@ const TIMEOUTS = object(
   [],
   ({ request, backendRequest }, blame) => {
     if (request === undefined || backendRequest === undefined) return;
-    const whole = durationMs(request as string);
-    if (whole === 0 || durationMs(backendRequest as string) <= whole) return;
+    const whole = durationMs(request);
+    if (whole === 0 || durationMs(backendRequest) <= whole) return;
     blame(`must not be longer than request, which is ${request}`, "backendRequest");
   },
 );
@@ -70,21 +79,17 @@ const RETRY = object({
   backoff: DURATION,
 });
 
-interface Replacing {
-  readonly path?: { readonly type?: string };
-}
+const HTTP_RULE = object({
+  name: SECTION_NAME,
+  matches: list(HTTP_MATCH, { max: 64 }),
+  filters: HTTP_ROUTE_FILTERS,
+  backendRefs: list(filteredBackend(HTTP_ROUTE_FILTERS), { max: 16 }),
+  timeouts: TIMEOUTS,
+  retry: RETRY,
+  sessionPersistence: SESSION_PERSISTENCE,
+});
 
-interface LooseRule {
-  readonly matches?: readonly { readonly path?: { readonly type?: string } }[];
-  readonly filters?: readonly {
-    readonly requestRedirect?: Replacing;
-    readonly urlRewrite?: Replacing;
-  }[];
-  readonly backendRefs?: readonly unknown[];
-}
-
-const redirectHasNoBackend: Rule = (rule, blame) => {
-  const { filters = [], backendRefs = [] } = rule as LooseRule;
+const redirectHasNoBackend: Rule<HttpRuleSpec> = ({ filters = [], backendRefs = [] }, blame) => {
   if (backendRefs.length > 0 && filters.some((filter) => filter.requestRedirect !== undefined)) {
     blame(
       "must be empty in a rule with a RequestRedirect, which sends the response itself",
@@ -93,8 +98,7 @@ const redirectHasNoBackend: Rule = (rule, blame) => {
   }
 };
 
-const prefixIsMatched: Rule = (rule, blame) => {
-  const { matches = [{}], filters = [] } = rule as LooseRule;
+const prefixIsMatched: Rule<HttpRuleSpec> = ({ matches = [{}], filters = [] }, blame) => {
   const type = matches.length === 1 ? (matches[0]?.path?.type ?? "PathPrefix") : undefined;
   if (type === "PathPrefix") return;
   for (const [at, { requestRedirect, urlRewrite }] of filters.entries()) {
@@ -103,30 +107,22 @@ const prefixIsMatched: Rule = (rule, blame) => {
   }
 };
 
-const fewMatches: Rule = ({ rules = [] }, blame) => {
-  const counts = (rules as LooseRule[]).map(({ matches = [] }) => matches.length);
+const fewMatches: Rule<{ readonly rules?: readonly (HttpRuleSpec | GrpcRuleSpec)[] }> = (
+  { rules = [] },
+  blame,
+) => {
+  const counts = rules.map(({ matches = [] }) => matches.length);
   const count = counts.reduce((sum, each) => sum + each, 0);
   if (count <= MATCHES_PER_ROUTE_MAX) return;
   blame(`have ${count} matches; the limit is ${MATCHES_PER_ROUTE_MAX}: split the route`, "rules");
 };
 
-const HTTP_RULE = object(
-  {
-    name: SECTION_NAME,
-    matches: list(HTTP_MATCH, { max: 64 }),
-    filters: HTTP_ROUTE_FILTERS,
-    backendRefs: list(backendRef(HTTP_ROUTE_FILTERS), { max: 16 }),
-    timeouts: TIMEOUTS,
-    retry: RETRY,
-    sessionPersistence: SESSION_PERSISTENCE,
-  },
-  [],
-  redirectHasNoBackend,
-  prefixIsMatched,
-);
-
 export const HTTP_ROUTE = object(
-  { ...COMMON, hostnames: HOSTNAMES, rules: list(HTTP_RULE, RULES) },
+  {
+    ...COMMON,
+    hostnames: HOSTNAMES,
+    rules: list(refine(HTTP_RULE, redirectHasNoBackend, prefixIsMatched), RULES),
+  },
   [],
   fewMatches,
 );
@@ -146,11 +142,13 @@ const GRPC_METHOD = object(
   },
 );
 
+const GRPC_MATCH = object({ method: GRPC_METHOD, headers: conditions(4_096) });
+
 const GRPC_RULE = object({
   name: SECTION_NAME,
-  matches: list(object({ method: GRPC_METHOD, headers: conditions(4_096) }), { max: 64 }),
+  matches: list(GRPC_MATCH, { max: 64 }),
   filters: GRPC_ROUTE_FILTERS,
-  backendRefs: list(backendRef(GRPC_ROUTE_FILTERS), { max: 16 }),
+  backendRefs: list(filteredBackend(GRPC_ROUTE_FILTERS), { max: 16 }),
   sessionPersistence: SESSION_PERSISTENCE,
 });
 
@@ -161,7 +159,7 @@ export const GRPC_ROUTE = object(
 );
 
 const STREAM_RULE = object(
-  { name: SECTION_NAME, backendRefs: list(backendRef(), { min: 1, max: 16 }) },
+  { name: SECTION_NAME, backendRefs: list(WEIGHTED_BACKEND, { min: 1, max: 16 }) },
   ["backendRefs"],
 );
 const STREAM_RULES = list(STREAM_RULE, RULES);
@@ -170,3 +168,13 @@ export const TCP_ROUTE = object({ ...COMMON, rules: STREAM_RULES }, ["rules"]);
 export const TLS_ROUTE = object({ ...COMMON, hostnames: HOSTNAMES, rules: STREAM_RULES }, [
   "rules",
 ]);
+
+export type HttpMatchSpec = Infer<typeof HTTP_MATCH>;
+export type GrpcMatchSpec = Infer<typeof GRPC_MATCH>;
+export type HttpRuleSpec = Infer<typeof HTTP_RULE>;
+export type GrpcRuleSpec = Infer<typeof GRPC_RULE>;
+/** The fields that a rule of any kind of route may have, apart from its matches. */
+export type RuleSpec = Omit<HttpRuleSpec, "matches">;
+export type RouteSpec = Omit<Infer<typeof HTTP_ROUTE>, "rules"> & {
+  readonly rules?: readonly RuleSpec[];
+};

@@ -2,9 +2,16 @@
  * ServicePolicy: settings of a service for callers and receivers. All fields except the targets are
  * optional.
  */
+import {
+  choice,
+  type Infer,
+  integer,
+  isAbsent,
+  object,
+  type Rule,
+} from "../../core/schema/schema.ts";
 import { conditions } from "./conditions.ts";
 import { DURATION, HEADER_NAME } from "./references.ts";
-import { choice, integer, isAbsent, object, type Rule } from "./schema.ts";
 import { TARGET_REFS } from "./targets.ts";
 
 const HASH_KEYS = ["header", "cookie", "query", "source"];
@@ -54,3 +61,5 @@ export const SERVICE_POLICY = object(
   ["targetRefs"],
   hashNeedsKey,
 );
+
+export type ServicePolicySpec = Infer<typeof SERVICE_POLICY>;

@@ -2,8 +2,9 @@
  * Finds what a schema permits, but would admit more than its author meant. New objects are refused
  * for it. `problemsOf` does not report it, so that stored objects stay in force.
  */
+
+import type { Path, Problem } from "../../core/schema/problem.ts";
 import { isRecord } from "../../core/trust/fields.ts";
-import type { Path, Problem } from "./schema.ts";
 
 /** Fields whose absence means "none", so that leaving them blank widens nothing. */
 const MAY_BE_BLANK = [

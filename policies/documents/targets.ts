@@ -1,19 +1,16 @@
 /** The services targeted by a policy of one of Grapevine's own kinds. */
+
 import { isActorService, parseActorType } from "../../core/actors/definition.ts";
 import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
+import { choice, type Infer, list, object, type Rule } from "../../core/schema/schema.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { EXPERIMENTAL_GROUP, EXTERNAL_HOST_KIND } from "./external-hosts.ts";
 import { OBJECT_NAME } from "./references.ts";
-import { choice, list, object, type Rule, type Schema } from "./schema.ts";
 
 export const ACTOR_KIND = "Actor";
 
-export interface TargetRef {
-  readonly group?: string;
-  readonly kind?: string;
-  readonly name: string;
-}
+export type TargetRef = Infer<typeof TARGET_REFS>[number];
 
 const namesActorType: Rule = ({ kind, name }, blame) => {
   if (kind !== ACTOR_KIND) return;
@@ -24,7 +21,7 @@ const namesActorType: Rule = ({ kind, name }, blame) => {
   }
 };
 
-function targetRefs(...kinds: readonly string[]): Schema {
+function targetRefs(...kinds: readonly string[]) {
   const fields = {
     group: choice("", "core", EXPERIMENTAL_GROUP),
     kind: choice("Service", EXTERNAL_HOST_KIND, ...kinds),

@@ -7,6 +7,7 @@ import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ExternalTls } from "../../core/router/external-hosts.ts";
 import type { InstanceTls } from "../../core/router/routing.ts";
+import { problemsIn } from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
@@ -19,7 +20,6 @@ import {
 import { authorityIn, configMapOf, isConfigMapRef } from "../documents/certificate-authority.ts";
 import { fieldsAt, valueAt } from "../documents/fields.ts";
 import { compareAge, PolicyIndex } from "../documents/policy-index.ts";
-import { problemsIn } from "../documents/schema.ts";
 import { type ClientSecret, gatewaySecretOf, withClientSecret } from "./client-secret.ts";
 
 export interface TlsTarget {

@@ -1,19 +1,12 @@
 /** The Secrets with the client certificates of Gateways and XBackends. */
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ExternalTls } from "../../core/router/external-hosts.ts";
+import { problemsIn } from "../../core/schema/schema.ts";
 import { valueAt } from "../documents/fields.ts";
 import { GATEWAY_BACKEND } from "../documents/gateway-tls.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
-import { groupOf } from "../documents/references.ts";
-import { problemsIn } from "../documents/schema.ts";
+import { groupOf, type ObjectRef } from "../documents/references.ts";
 import { isGranted } from "../gateways/grants.ts";
-
-export interface SecretRef {
-  readonly group?: string;
-  readonly kind?: string;
-  readonly namespace?: string;
-  readonly name: string;
-}
 
 export interface SecretProblem {
   readonly reason: string;
@@ -37,11 +30,11 @@ export function gatewaySecretOf(
   if (ref === undefined) return undefined;
   const [slip] = problemsIn(GATEWAY_BACKEND, backend, ["spec", "tls", "backend"]);
   if (slip !== undefined) return invalid(`${slip.path.join(".")}: ${slip.message}`);
-  return clientSecretOf(ref as SecretRef, gateway, index);
+  return clientSecretOf(ref as ObjectRef, gateway, index);
 }
 
 export function clientSecretOf(
-  ref: SecretRef,
+  ref: ObjectRef,
   owner: PolicyDocument,
   index: PolicyIndex,
 ): ClientSecret {

@@ -4,8 +4,8 @@
 import type { PolicyDocument } from "../../core/policy.ts";
 import { GATEWAY_GROUP } from "../documents/kinds.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
+import type { ParentRef } from "../documents/references.ts";
 import type { Route } from "../routes/route.ts";
-import type { ParentRef } from "../routes/specs.ts";
 import { ANY_HOST, commonHosts } from "./hostnames.ts";
 import type { Listener, Problem } from "./listeners.ts";
 import { readNamespaceRule } from "./namespace-rules.ts";

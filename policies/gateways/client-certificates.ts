@@ -1,5 +1,7 @@
 /** Determines from a Gateway's tls.frontend which client certificates its TLS listeners require. */
 import type { PolicyDocument } from "../../core/policy.ts";
+import type { Path } from "../../core/schema/problem.ts";
+import { problemsIn } from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { authorityIn, isConfigMapRef } from "../documents/certificate-authority.ts";
 import { fieldsAt, valueAt } from "../documents/fields.ts";
@@ -7,7 +9,6 @@ import { GATEWAY_TLS } from "../documents/gateway-tls.ts";
 import { GATEWAY_GROUP } from "../documents/kinds.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import { PORT } from "../documents/references.ts";
-import { type Path, problemsIn } from "../documents/schema.ts";
 import { isGranted } from "./grants.ts";
 import type { Problem } from "./listeners.ts";
 

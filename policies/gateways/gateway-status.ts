@@ -1,6 +1,7 @@
 /** The status of Gateways, their ListenerSets and GatewayClasses, in the form of Gateway API. */
 import type { PolicyDocument } from "../../core/policy.ts";
 import { type Condition, dated } from "../documents/condition.ts";
+import type { GatewaySpec } from "../documents/gateways.ts";
 import { GATEWAY_GROUP } from "../documents/kinds.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import { gatewaySecretOf } from "../egress/client-secret.ts";
@@ -11,7 +12,6 @@ import { hasOptionalChecks } from "./client-certificates.ts";
 import { gatewayOf, isAllowed } from "./listener-sets.ts";
 import {
   addressesOf,
-  type GatewaySpec,
   isListening,
   type Listener,
   listenersOf,

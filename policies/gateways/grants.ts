@@ -1,4 +1,5 @@
 /** Checks references to other namespaces, which need a ReferenceGrant there. */
+import type { GrantSpec } from "../documents/gateways.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import { groupOf } from "../documents/references.ts";
 
@@ -10,11 +11,6 @@ export interface Referrer {
 
 export interface Referent extends Referrer {
   readonly name: string;
-}
-
-interface GrantSpec {
-  readonly from: readonly Referrer[];
-  readonly to: readonly { readonly group: string; readonly kind: string; readonly name?: string }[];
 }
 
 export function isGranted(index: PolicyIndex, from: Referrer, to: Referent): boolean {

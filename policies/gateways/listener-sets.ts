@@ -1,17 +1,10 @@
 /** ListenerSets add listeners to a Gateway with another owner, if that Gateway allows it. */
+
 import type { PolicyDocument } from "../../core/policy.ts";
+import type { ListenerSetSpec } from "../documents/gateways.ts";
 import { compareAge, type PolicyIndex } from "../documents/policy-index.ts";
 import { readNamespaceRule } from "./namespace-rules.ts";
 import { admits } from "./namespaces.ts";
-
-interface ListenerSetSpec {
-  readonly parentRef: {
-    readonly group?: string;
-    readonly kind?: string;
-    readonly namespace?: string;
-    readonly name: string;
-  };
-}
 
 interface WithAllowedListeners {
   readonly allowedListeners?: { readonly namespaces?: unknown };

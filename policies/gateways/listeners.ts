@@ -3,6 +3,8 @@
  * both rejected, because it is unclear which one was intended.
  */
 import type { PolicyDocument } from "../../core/policy.ts";
+import { valueAt } from "../documents/fields.ts";
+import type { GatewaySpec, ListenerSpec } from "../documents/gateways.ts";
 import { GATEWAY_GROUP } from "../documents/kinds.ts";
 import { compareAge, type PolicyIndex } from "../documents/policy-index.ts";
 import { groupOf } from "../documents/references.ts";
@@ -15,41 +17,10 @@ import {
 import { isGranted } from "./grants.ts";
 import { ANY_HOST } from "./hostnames.ts";
 import { listenerSetsOf } from "./listener-sets.ts";
-import type { NamespaceRule } from "./namespaces.ts";
 
 interface KindRef {
   readonly group?: string;
   readonly kind: string;
-}
-
-export interface SecretRef {
-  readonly group?: string;
-  readonly kind?: string;
-  readonly namespace?: string;
-  readonly name: string;
-}
-
-export interface ListenerSpec {
-  readonly name: string;
-  readonly hostname?: string;
-  readonly port: number;
-  readonly protocol: string;
-  readonly tls?: {
-    readonly mode?: string;
-    readonly certificateRefs?: readonly SecretRef[];
-    readonly frontendValidation?: unknown;
-  };
-  readonly allowedRoutes?: {
-    readonly namespaces?: NamespaceRule;
-    readonly kinds?: readonly KindRef[];
-  };
-}
-
-export interface GatewaySpec {
-  readonly gatewayClassName: string;
-  readonly listeners: readonly ListenerSpec[];
-  readonly addresses?: readonly { readonly type?: string; readonly value?: string }[];
-  readonly infrastructure?: { readonly parametersRef?: KindRef };
 }
 
 export interface Problem {
@@ -98,8 +69,9 @@ export function validateGateway(gateway: PolicyDocument): Problem | undefined {
     const message = `addresses of type ${type} are not supported; use IPAddress or Hostname`;
     return { reason: "UnsupportedAddress", message };
   }
-  if (infrastructure?.parametersRef === undefined) return undefined;
-  const message = `${infrastructure.parametersRef.kind} is not supported as parametersRef`;
+  const parameters = valueAt(infrastructure, "parametersRef");
+  if (parameters === undefined) return undefined;
+  const message = `${valueAt(parameters, "kind")} is not supported as parametersRef`;
   return { reason: "InvalidParameters", message };
 }
 

@@ -1,7 +1,8 @@
 /** Reads which namespaces a Gateway accepts, in the way that admits less if there is a slip. */
+
+import { isAbsent, problemsIn } from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { LABEL_SELECTOR } from "../documents/label-selector.ts";
-import { isAbsent, problemsIn } from "../documents/schema.ts";
 import type { NamespaceRule } from "./namespaces.ts";
 
 const NONE: NamespaceRule = { from: "None" };

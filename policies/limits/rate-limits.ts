@@ -17,7 +17,7 @@ import { Pacer } from "../../core/stream/pacer.ts";
 import type { Millis, ServiceKey } from "../../core/types.ts";
 import { durationMs } from "../documents/duration.ts";
 import { OWN_GROUP, problemsOf } from "../documents/kinds.ts";
-import { quantity } from "../documents/rate-limits.ts";
+import { quantity, type RateLimitSpec } from "../documents/rate-limits.ts";
 import { targetsOf } from "../documents/targets.ts";
 import type { SharedLimit } from "./exchange.ts";
 import type { Sharers } from "./portion.ts";
@@ -42,17 +42,6 @@ const RATE_LIMITED = {
   help: "Requests and connections beyond a RateLimit; with dry_run, they were still served.",
   labelNames: ["policy", "service", "dry_run"],
 };
-
-export interface RateLimitSpec {
-  readonly limit: {
-    readonly requests?: number;
-    readonly bytes?: number | string;
-    readonly interval?: string;
-    readonly concurrent?: number;
-  };
-  readonly per?: { readonly header?: string; readonly caller?: string; readonly source?: string };
-  readonly dryRun?: boolean;
-}
 
 export interface RateLimitOptions {
   readonly clock: Clock;

@@ -5,10 +5,10 @@ import type { MeshView } from "../../core/view.ts";
 import type { Condition } from "../documents/condition.ts";
 import { DATA_POLICY_KIND } from "../documents/data-policies.ts";
 import { isEnforceable } from "../documents/kinds.ts";
+import type { BackendObject } from "../documents/references.ts";
 import { targetsOf } from "../documents/targets.ts";
 import { backendOf } from "../routes/backends.ts";
 import { isRoute, parentService, Route, referencesOf } from "../routes/route.ts";
-import type { BackendObject } from "../routes/specs.ts";
 import { isInside } from "./data-rules.ts";
 
 const LISTED_MAX = 20;

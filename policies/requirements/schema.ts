@@ -1,22 +1,26 @@
 /** A file of requirements: an organization's rules for its mesh, chosen from a fixed list. */
-import { isRecord } from "../../core/trust/fields.ts";
+
+import type { Problem } from "../../core/schema/problem.ts";
 import {
   anything,
   choice,
+  type Infer,
   list,
+  type ObjectOf,
   object,
-  type Problem,
   problemsIn,
   type Schema,
+  shaped,
   text,
-} from "../documents/schema.ts";
+} from "../../core/schema/schema.ts";
+import { isRecord } from "../../core/trust/fields.ts";
 
 const FORMAT_VERSION = 1;
 const RULES_MAX = 64;
 const PATTERNS_MAX = 256;
 const UNIT_MS = { d: 86_400_000, h: 3_600_000, m: 60_000 } as const;
 
-const patterns = (item: Schema) => list(item, { min: 1, max: PATTERNS_MAX });
+const patterns = (item: Schema<string>) => list(item, { min: 1, max: PATTERNS_MAX });
 const SERVICES = patterns(
   text(
     'a service such as "shop/orders", "shop/*" or "*/*"',
@@ -45,20 +49,12 @@ export type RequirementRule = keyof typeof PARAMETERS;
 const REQUIREMENT_RULES = Object.keys(PARAMETERS) as readonly RequirementRule[];
 
 /** Without `services` or `agents`, it holds for all. */
-export interface Requirement {
-  readonly rule: RequirementRule;
-  readonly services?: readonly string[];
-  readonly agents?: readonly string[];
-  readonly except?: readonly string[];
-  readonly max?: string;
-}
+export type Requirement = { readonly rule: RequirementRule } & ObjectOf<
+  typeof OF_SERVICES & (typeof PARAMETERS)["certificate-lifetime"]
+>;
+export type Requirements = Infer<typeof REQUIREMENTS>;
 
-export interface Requirements {
-  readonly version: number | string;
-  readonly rules: readonly Requirement[];
-}
-
-const REQUIREMENT: Schema = (value, path, problems) => {
+const REQUIREMENT = shaped<Requirement>({ json: { type: "object" } }, (value, path, problems) => {
   if (!isRecord(value)) {
     problems.push({ path, message: "must be an object such as { rule: egress-denied }" });
     return;
@@ -70,17 +66,21 @@ const REQUIREMENT: Schema = (value, path, problems) => {
     else choice(...REQUIREMENT_RULES)(value["rule"], [...path, "rule"], problems);
     return;
   }
-  const fields = PARAMETERS[rule];
+  const fields: Readonly<Record<string, Schema>> = PARAMETERS[rule];
   const empty = Object.keys(fields).filter((field) => value[field] === null);
   for (const field of empty) problems.push({ path: [...path, field], message: "has no value" });
   if (empty.length > 0) return;
-  object({ rule: anything, ...fields }, "max" in fields ? ["max"] : [])(value, path, problems);
-};
+  object<typeof fields, string>({ rule: anything, ...fields }, "max" in fields ? ["max"] : [])(
+    value,
+    path,
+    problems,
+  );
+});
 
 /** Templates and editors often quote it. */
-const VERSION: Schema = (value, path, problems) => {
+const VERSION = shaped<number | string>(choice(FORMAT_VERSION), (value, path, problems) => {
   if (value !== String(FORMAT_VERSION)) choice(FORMAT_VERSION)(value, path, problems);
-};
+});
 
 const REQUIREMENTS = object(
   { version: VERSION, rules: list(REQUIREMENT, { min: 1, max: RULES_MAX }) },

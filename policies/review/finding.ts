@@ -1,5 +1,5 @@
 /** What a review finds in an object. */
-import type { Path, Problem } from "../documents/schema.ts";
+import type { Path, Problem } from "../../core/schema/problem.ts";
 
 export interface Finding extends Problem {
   /** An error refuses a new object. Stored objects stay in force, and their status shows both. */

@@ -1,6 +1,7 @@
 /** Finds lists that name one header twice, in different case. */
+
+import type { Path } from "../../core/schema/problem.ts";
 import { below, type Field } from "../documents/fields.ts";
-import type { Path } from "../documents/schema.ts";
 import { error, type Finding } from "./finding.ts";
 
 /** `list`: the pattern of a list below `owner`. Returns the paths of all but the first mention. */

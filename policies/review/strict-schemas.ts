@@ -1,8 +1,9 @@
 /** Checks the parts of an object that `problemsOf` takes as they are. */
 import type { PolicyObject } from "../../core/policy.ts";
+import type { Path, Problem } from "../../core/schema/problem.ts";
+import { isAbsent, problemsIn, type Schema } from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { schemaOfKind } from "../documents/kinds.ts";
-import { isAbsent, type Path, type Problem, problemsIn, type Schema } from "../documents/schema.ts";
 
 export function strictProblemsOf(object: PolicyObject): readonly Problem[] {
   const { kind } = object;

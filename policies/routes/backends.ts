@@ -6,8 +6,8 @@ import { serviceKey } from "../../core/names.ts";
 import type { Backend } from "../../core/router/routing.ts";
 import { EXPERIMENTAL_GROUP, EXTERNAL_HOST_KIND } from "../documents/external-hosts.ts";
 import { OWN_GROUP } from "../documents/kinds.ts";
+import type { BackendObject } from "../documents/references.ts";
 import { ACTOR_KIND } from "../documents/targets.ts";
-import type { BackendObject } from "./specs.ts";
 
 /** Returns undefined if the backend cannot receive the route's requests. */
 export type ResolveBackend = (ref: BackendObject) => Backend | undefined;

@@ -2,7 +2,7 @@
  * A match that has lost its conditions would take requests that were never meant for its rule. New
  * routes are refused for that; in a stored route, such a match takes no request.
  */
-import type { HttpMatchSpec } from "./specs.ts";
+import type { HttpMatchSpec } from "../documents/routes.ts";
 
 type Conditions = Pick<HttpMatchSpec, "path" | "headers" | "queryParams">;
 

@@ -1,8 +1,8 @@
 /** Conditions on headers and query parameters, all of which must match. */
 import { decodedText, fieldText } from "../../core/http/syntax.ts";
+import type { ConditionSpec } from "../documents/conditions.ts";
 import { compilePattern, type Pattern } from "../documents/pattern.ts";
 import type { RequestFacts } from "./request-facts.ts";
-import type { ConditionSpec } from "./specs.ts";
 
 export interface Condition {
   readonly name: string;

@@ -5,8 +5,8 @@
 
 import type { HeaderEdit } from "../../core/http/header-edits.ts";
 import type { RawHeaders } from "../../core/http/message.ts";
+import type { CorsFilter } from "../documents/filters.ts";
 import type { RequestFacts } from "./request-facts.ts";
-import type { CorsFilter } from "./specs.ts";
 
 const MAX_AGE_DEFAULT_S = 5;
 /** Browsers send these without a preflight, so there is no point in refusing them there. */

@@ -3,15 +3,15 @@ import type { HeaderEdit } from "../../core/http/header-edits.ts";
 import { fieldText, targetText } from "../../core/http/syntax.ts";
 import type { Backend } from "../../core/router/routing.ts";
 import type { Random } from "../../core/seams.ts";
-import type { ResolveBackend } from "./backends.ts";
-import { Cors } from "./cors.ts";
 import type {
   Filter,
   HeaderModifier,
   PathModifier,
   RequestMirror,
   RequestRedirect,
-} from "./specs.ts";
+} from "../documents/filters.ts";
+import type { ResolveBackend } from "./backends.ts";
+import { Cors } from "./cors.ts";
 import { Split } from "./split.ts";
 
 export interface Filters {

@@ -1,9 +1,9 @@
 /** Matches of a GRPCRoute, by the service, method and headers of a call. */
 
 import { compilePattern, type Pattern } from "../documents/pattern.ts";
+import type { GrpcMatchSpec } from "../documents/routes.ts";
 import { type Condition, headerConditions, headersFit, mismatchIn } from "./conditions.ts";
 import type { RequestFacts } from "./request-facts.ts";
-import type { GrpcMatchSpec } from "./specs.ts";
 
 export interface GrpcMatch {
   /** "" matches any. */

@@ -9,6 +9,7 @@
 import { asciiTarget, decodedText, targetText } from "../../core/http/syntax.ts";
 import { decodedPath } from "../access/path-readings.ts";
 import { compilePattern, type Pattern } from "../documents/pattern.ts";
+import type { HttpMatchSpec } from "../documents/routes.ts";
 import {
   type Condition,
   headerConditions,
@@ -19,7 +20,6 @@ import {
 } from "./conditions.ts";
 import { normalPrefix } from "./paths.ts";
 import type { RequestFacts } from "./request-facts.ts";
-import type { HttpMatchSpec } from "./specs.ts";
 
 export interface HttpMatch {
   readonly isExact: boolean;

@@ -1,6 +1,6 @@
 /** Prefixes match whole path elements: /abc is a prefix of /abc/d, but not of /abcd. */
 import { asciiTarget } from "../../core/http/syntax.ts";
-import type { PathModifier } from "./specs.ts";
+import type { PathModifier } from "../documents/filters.ts";
 
 const SLASH = 47;
 

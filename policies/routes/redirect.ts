@@ -2,8 +2,8 @@
  * Builds the Location of a redirect from the rule, and from the request for parts that it omits.
  */
 import type { RoutedRequest } from "../../core/router/routing.ts";
+import type { RequestRedirect } from "../documents/filters.ts";
 import { modifiedTarget } from "./paths.ts";
-import type { RequestRedirect } from "./specs.ts";
 
 const STATUS_DEFAULT = 302;
 const SCHEME_PORTS = { http: 80, https: 443 } as const;

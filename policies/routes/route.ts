@@ -4,7 +4,8 @@ import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { GATEWAY_GROUP } from "../documents/kinds.ts";
 import { compareAge } from "../documents/policy-index.ts";
-import type { BackendObject, ParentRef, RouteSpec, RuleSpec } from "./specs.ts";
+import type { BackendObject, ParentRef } from "../documents/references.ts";
+import type { RouteSpec, RuleSpec } from "../documents/routes.ts";
 
 /** If routes of several kinds are attached to a port, only the first kind in this order applies. */
 export const ROUTE_KINDS = ["GRPCRoute", "HTTPRoute", "TLSRoute", "TCPRoute"] as const;

@@ -11,12 +11,12 @@ import type { InstanceTls, RouteTable, Routing } from "../../core/router/routing
 import type { Random } from "../../core/seams.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { ServiceDeclaration } from "../../core/view.ts";
+import type { ServiceSpec } from "../documents/core-kinds.ts";
 import { problemsOf } from "../documents/kinds.ts";
 import { BackendTls } from "../egress/backend-tls.ts";
 import { DeclaredHosts } from "../egress/declared-hosts.ts";
 import { backendsOf, declarationOf, declareServices, isService } from "../services/declarations.ts";
 import { isRoute, ROUTE_KINDS, Route } from "./route.ts";
-import type { ServiceSpec } from "./specs.ts";
 import { guardSpellings } from "./spellings.ts";
 import { TABLES } from "./table.ts";
 

@@ -12,13 +12,13 @@ import type { PinnedInstance, Session, SessionRule } from "../../core/router/ses
 import type { Random } from "../../core/seams.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { durationMs } from "../documents/duration.ts";
+import type { RuleSpec } from "../documents/routes.ts";
 import type { ResolveBackend } from "./backends.ts";
 import { type Filters, readFilters } from "./filters.ts";
 import { modifiedTarget } from "./paths.ts";
 import { redirect } from "./redirect.ts";
 import type { RequestFacts } from "./request-facts.ts";
 import { readSession, sessionToken } from "./session.ts";
-import type { RuleSpec } from "./specs.ts";
 import { Split } from "./split.ts";
 
 const RETRIES_DEFAULT = 1;

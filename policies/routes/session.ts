@@ -4,8 +4,8 @@ import { targetText } from "../../core/http/syntax.ts";
 import type { Backend } from "../../core/router/routing.ts";
 import type { SessionRule } from "../../core/router/sessions.ts";
 import { durationMs } from "../documents/duration.ts";
+import type { SessionSpec } from "../documents/references.ts";
 import type { RequestFacts } from "./request-facts.ts";
-import type { SessionSpec } from "./specs.ts";
 
 export function readSession(
   spec: SessionSpec,

@@ -10,6 +10,7 @@ import type {
   RouteTable,
 } from "../../core/router/routing.ts";
 import type { Random } from "../../core/seams.ts";
+import type { GrpcRuleSpec, HttpRuleSpec } from "../documents/routes.ts";
 import { backendOf, type ResolveBackend } from "./backends.ts";
 import { matchesInForce } from "./blank-matches.ts";
 import type { Condition } from "./conditions.ts";
@@ -32,7 +33,6 @@ import {
 import { RequestFacts } from "./request-facts.ts";
 import { compareRoutes, type Route } from "./route.ts";
 import { Rule } from "./rule.ts";
-import type { GrpcRuleSpec, HttpRuleSpec } from "./specs.ts";
 import type { RuleFinder } from "./spellings.ts";
 
 /** The number of matches checked to find the next-best rule; a single rule may have many. */

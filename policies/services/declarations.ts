@@ -4,9 +4,9 @@ import type { PolicyDocument } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import type { ServiceKey, ServiceProtocol } from "../../core/types.ts";
 import type { ServiceDeclaration } from "../../core/view.ts";
+import type { ServiceSpec } from "../documents/core-kinds.ts";
 import { backendOf } from "../routes/backends.ts";
 import type { Route, ServiceParent } from "../routes/route.ts";
-import type { ServiceSpec } from "../routes/specs.ts";
 
 const HTTP_PORT = 80;
 const NONE: readonly never[] = [];

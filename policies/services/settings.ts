@@ -2,6 +2,7 @@
  * The settings of all services that a ServicePolicy names. If several name one service, the oldest
  * applies. A service without a policy is not in the table.
  */
+
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { RoutedRequest } from "../../core/router/routing.ts";
 import {
@@ -12,32 +13,11 @@ import {
 import type { ServiceKey } from "../../core/types.ts";
 import { durationMs } from "../documents/duration.ts";
 import { OWN_GROUP, problemsOf } from "../documents/kinds.ts";
+import type { ServicePolicySpec } from "../documents/service-policies.ts";
 import { targetsOf } from "../documents/targets.ts";
 import { headerConditions, headersFit } from "../routes/conditions.ts";
 import { RequestFacts } from "../routes/request-facts.ts";
 import { cookieOf } from "../routes/session.ts";
-import type { ConditionSpec } from "../routes/specs.ts";
-
-interface ServicePolicySpec {
-  readonly balancing?: "Latency" | "Hash";
-  readonly hashKey?: {
-    readonly header?: string;
-    readonly cookie?: string;
-    readonly query?: string;
-    readonly source?: "Address";
-  };
-  readonly locality?: { readonly prefer?: "Zone" | "None"; readonly confine?: "Region" | "None" };
-  readonly ejection?: "Auto" | "Off";
-  readonly hedging?: "Auto" | "Off";
-  readonly onUnhealthy?: "KeepConnections" | "CloseConnections";
-  readonly slowStart?: string;
-  readonly retryBudget?: { readonly percent?: number; readonly minPerSecond?: number };
-  readonly admission?: {
-    readonly mode?: "Auto" | "Observe" | "Off";
-    readonly maxConcurrent?: number;
-    readonly sheddable?: readonly ConditionSpec[];
-  };
-}
 
 export class SettingsTable {
   readonly #services = new Map<ServiceKey, ServiceSettings>();

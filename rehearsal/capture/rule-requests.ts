@@ -1,6 +1,7 @@
 /** A request that matches the rule of a route, in place of the real ones that did. */
 import type { PolicyObject } from "../../core/policy.ts";
-import type { GrpcMatchSpec, HttpMatchSpec, ParentRef } from "../../policies/routes/specs.ts";
+import type { ParentRef } from "../../policies/documents/references.ts";
+import type { GrpcMatchSpec, HttpMatchSpec } from "../../policies/documents/routes.ts";
 import type { RequestSpec } from "../files/mesh-schema.ts";
 
 interface RouteObject {

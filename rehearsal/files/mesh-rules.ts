@@ -1,6 +1,6 @@
 /** Mistakes in a mesh whose form is right: names that lead nowhere, and cycles of calls. */
 import { DEFAULT_NAMESPACE } from "../../core/names.ts";
-import type { Path, Problem } from "../../policies/documents/schema.ts";
+import type { Path, Problem } from "../../core/schema/problem.ts";
 import { durationMs, readGuess } from "./amounts.ts";
 import { type CallSpec, HOSTS_MAX, type MeshSpec, type ServiceSpec } from "./mesh-schema.ts";
 

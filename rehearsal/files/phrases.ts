@@ -1,5 +1,5 @@
 /** Faults and expectations as they are typed: "slow payments 10x for 20s", "web p99 < 1s". */
-import type { Problem } from "../../policies/documents/schema.ts";
+import type { Problem } from "../../core/schema/problem.ts";
 import type { Mesh } from "../mesh.ts";
 import * as amounts from "./amounts.ts";
 import { ALL, unknownName } from "./mesh-rules.ts";

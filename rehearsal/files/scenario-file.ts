@@ -1,7 +1,9 @@
 /** Scenarios, from a file or from the command line: what goes wrong, and what must still hold. */
+
 import { readPolicyText } from "../../agent/policies/policy-file.ts";
+import type { Path, Problem } from "../../core/schema/problem.ts";
+import * as schema from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
-import * as schema from "../../policies/documents/schema.ts";
 import type { Mesh } from "../mesh.ts";
 import { durationMs } from "./amounts.ts";
 import { checkLength, inputError } from "./mesh-file.ts";
@@ -18,34 +20,35 @@ export interface Scenario {
   readonly afterMs: number;
 }
 
-export interface ScenarioSpec {
-  readonly name?: string | undefined;
-  readonly do?: string | readonly string[];
-  readonly expect?: string | readonly string[];
-  readonly before?: string | undefined;
-  readonly for?: string | undefined;
-  readonly after?: string | undefined;
-}
+/** Flags that were not given are undefined. */
+export type ScenarioSpec = {
+  readonly [Field in keyof schema.Infer<typeof SCENARIO>]?:
+    | schema.Infer<typeof SCENARIO>[Field]
+    | undefined;
+};
 
 const DEFAULTS_MS = { before: 12_000, for: 30_000, after: 10_000 };
 const PHASE_MS_MAX = 3_600_000;
 const PHRASES_MAX = 100;
 
 const phrase = schema.text("a phrase", /\S/, 1_024);
-const phrases: schema.Schema = (value, ...rest) =>
-  (Array.isArray(value) ? schema.list(phrase, { max: PHRASES_MAX }) : phrase)(value, ...rest);
-const duration: schema.Schema = (value, path, problems) => {
-  const ms = durationMs(value) ?? Number.NaN;
-  if (ms <= PHASE_MS_MAX && (ms >= 1_000 || path.at(-1) !== "for")) return;
-  problems.push({ path, message: "must be a duration from 1s to 1h, such as 30s" });
-};
+const phrases = schema.either(Array.isArray, schema.list(phrase, { max: PHRASES_MAX }), phrase);
+const duration = (msMin: number) =>
+  schema.satisfying<string>(
+    { type: "string" },
+    "must be a duration from 1s to 1h, such as 30s",
+    (value) => {
+      const ms = durationMs(value) ?? Number.NaN;
+      return ms >= msMin && ms <= PHASE_MS_MAX;
+    },
+  );
 const SCENARIO = schema.object({
   name: phrase,
   do: phrases,
   expect: phrases,
-  before: duration,
-  for: duration,
-  after: duration,
+  before: duration(0),
+  for: duration(1_000),
+  after: duration(0),
 });
 const SCENARIOS = schema.object({
   version: schema.anything,
@@ -56,8 +59,8 @@ const SCENARIOS = schema.object({
 export function readScenario(
   value: unknown,
   mesh: Mesh,
-  path: schema.Path,
-  problems: schema.Problem[],
+  path: Path,
+  problems: Problem[],
 ): Scenario | undefined {
   const before = problems.length;
   SCENARIO(value, path, problems);

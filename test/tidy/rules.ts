@@ -81,7 +81,7 @@ export const importTable: Rule = (files) => {
 /** A subfolder may import only those of earlier groups. */
 const SUBFOLDER_ORDER: Readonly<Record<string, string>> = {
   core:
-    "bytes collections dns rate ring tls trust < http < http2 stream < link < router < " +
+    "bytes collections dns rate ring tls trust < http schema < http2 stream < link < router < " +
     "inbound outbound < actors memory",
   agent:
     "actors registrations < config < client policies telemetry < identity < listeners < " +

@@ -1,16 +1,16 @@
 /** Decides which objects of a cluster belong to the mesh, and what is signed for each. */
 import type { PolicyObject } from "../../../core/policy.ts";
+import { describeProblem, pathText } from "../../../core/schema/problem.ts";
 import { isRecord } from "../../../core/trust/fields.ts";
 import { READ_KEYS } from "../../../policies/documents/core-kinds.ts";
 import { endOf, FAULT_KIND } from "../../../policies/documents/injected-faults.ts";
 import { API_VERSIONS, OWN_GROUP } from "../../../policies/documents/kinds.ts";
+import type { ParentRef } from "../../../policies/documents/references.ts";
 import { isGatewayRef } from "../../../policies/gateways/attachment.ts";
 import { GATEWAY_CONTROLLER } from "../../../policies/gateways/gateway-status.ts";
 import type { Problem } from "../../../policies/gateways/listeners.ts";
 import { parentService, ROUTE_KINDS } from "../../../policies/routes/route.ts";
-import type { ParentRef } from "../../../policies/routes/specs.ts";
 import { checkObject } from "../../policies/policy-file.ts";
-import { describeProblem, pathText } from "../../policies/problems.ts";
 import { isAdmitted } from "../admission.ts";
 import { CONSENT } from "../foreign-policies.ts";
 import { isEnrolled, keyOf, MESH_LABEL, type Service } from "../objects.ts";

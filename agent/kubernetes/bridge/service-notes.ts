@@ -1,8 +1,8 @@
 /** Says why a Service that an object names does not do in this cluster what the object expects. The mesh cannot tell. */
 import type { PolicyObject } from "../../../core/policy.ts";
+import type { ParentRef } from "../../../policies/documents/references.ts";
 import { backendOf } from "../../../policies/routes/backends.ts";
 import { parentService, type Route, referencesOf } from "../../../policies/routes/route.ts";
-import type { ParentRef } from "../../../policies/routes/specs.ts";
 import { isHeadless, tcpPortsOf } from "../node/instances.ts";
 import { whyLeftAlone } from "../node/targets.ts";
 import { keyOf, type Metadata, type Service } from "../objects.ts";

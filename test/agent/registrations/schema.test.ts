@@ -1,6 +1,5 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { closest } from "../../../agent/registrations/closest.ts";
 import { defaultInstanceId, describeAddress } from "../../../agent/registrations/registration.ts";
 import { readRegistration, writeRegistration } from "../../../agent/registrations/schema.ts";
 
@@ -192,11 +191,5 @@ describe("names for people", () => {
     const shown = describeAddress(read({ name: "w", ports: many }).ports);
     expect(shown).toHaveLength(255);
     expect(describeAddress(read({ name: "w", address: "[::1]:7" }).ports)).toBe("[::1]:7");
-  });
-
-  it("suggest likely typos only", () => {
-    expect(closest("prot", ["port", "path"])).toBe("port");
-    expect(closest("colour", ["port", "path"])).toBeUndefined();
-    expect(closest("x".repeat(100_000), ["port"])).toBeUndefined();
   });
 });

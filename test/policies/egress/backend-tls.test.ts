@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
 import { GrapevineError } from "../../../core/errors.ts";
 import type { PolicyDocument, PolicyObject } from "../../../core/policy.ts";
+import { problemsIn } from "../../../core/schema/schema.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import { BACKEND_TLS_POLICY } from "../../../policies/documents/backend-tls.ts";
 import { fieldsAt } from "../../../policies/documents/fields.ts";
 import { PolicyIndex } from "../../../policies/documents/policy-index.ts";
-import { problemsIn } from "../../../policies/documents/schema.ts";
 import { BackendTls } from "../../../policies/egress/backend-tls.ts";
 import { backendTlsStatus } from "../../../policies/egress/backend-tls-status.ts";
 import { authority, gateway, stored, withSpec } from "../review/objects.ts";

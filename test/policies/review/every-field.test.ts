@@ -5,6 +5,8 @@
  */
 import { describe, expect, it } from "vitest";
 import type { PolicyDocument, PolicyObject } from "../../../core/policy.ts";
+import type { Path } from "../../../core/schema/problem.ts";
+import type { Schema } from "../../../core/schema/schema.ts";
 import { isRecord } from "../../../core/trust/fields.ts";
 import { type Field, fieldsAt } from "../../../policies/documents/fields.ts";
 import {
@@ -14,7 +16,6 @@ import {
   problemsOf,
   schemaOfKind,
 } from "../../../policies/documents/kinds.ts";
-import type { Path, Schema } from "../../../policies/documents/schema.ts";
 import { slipsOf } from "../../../policies/documents/slips.ts";
 import { reviewOf } from "../../../policies/review/review.ts";
 import { behaviorOf, meshWith, statusIn } from "./behavior.ts";

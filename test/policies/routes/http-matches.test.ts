@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { fieldText } from "../../../core/http/syntax.ts";
 import type { RoutedRequest } from "../../../core/router/routing.ts";
+import type { HttpMatchSpec } from "../../../policies/documents/routes.ts";
 import { HttpMatches, readHttpMatch } from "../../../policies/routes/http-matches.ts";
 import { modifiedTarget } from "../../../policies/routes/paths.ts";
 import { RequestFacts } from "../../../policies/routes/request-facts.ts";
-import type { HttpMatchSpec } from "../../../policies/routes/specs.ts";
 
 const type = "RegularExpression";
 
