@@ -3,8 +3,8 @@
 import { isActorService } from "../core/actors/definition.ts";
 import type { NodeId, ServiceKey } from "../core/types.ts";
 import type { LocalInstance, MeshView } from "../core/view.ts";
+import type { CompiledRouting } from "../policies/compiled-routing.ts";
 import type { Sharers } from "../policies/limits/portion.ts";
-import type { CompiledRouting } from "../policies/routes/routing.ts";
 import type { InFlight } from "./in-flight.ts";
 
 /** The agents that serve the service or its backends, in an order on which all agree. */

@@ -23,13 +23,13 @@ import type { InstanceEntry } from "../membership/directory/document.ts";
 import { PolicyReplica } from "../membership/policies/replica.ts";
 import { ViewBuilder } from "../membership/view.ts";
 import type { AccessControl } from "../policies/access/access-control.ts";
+import type { CompiledRouting } from "../policies/compiled-routing.ts";
 import { isEnforceable } from "../policies/documents/kinds.ts";
 import type { FaultInjection } from "../policies/faults/injection.ts";
 import { LimitExchange } from "../policies/limits/exchange.ts";
 import type { RateLimits } from "../policies/limits/rate-limits.ts";
 import { PublishingPortions } from "../policies/limits/thread-portions.ts";
 import type { NetworkState } from "../policies/network/contract.ts";
-import type { CompiledRouting } from "../policies/routes/routing.ts";
 import type { SettingsTable } from "../policies/services/settings.ts";
 import type {
   Advertised,

@@ -21,7 +21,7 @@ const files = readRepository(ROOT);
 describe("the repository", () => {
   const checks: readonly (readonly [string, rules.Rule])[] = [
     ["imports only along the table of the architecture", rules.importTable],
-    ["orders the folders of core and agent without circles", rules.subfolderOrder],
+    ["orders the folders of core, policies and agent without circles", rules.subfolderOrder],
     ["keeps the parts of an agent in its daemon", rules.partsStayInDaemon],
     ["keeps time, randomness and I/O out of the pure folders", rules.pureFolders],
     ["imports restricted packages only where allowed", rules.guests],

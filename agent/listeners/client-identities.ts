@@ -1,7 +1,7 @@
 /** Decrypts the client certificates that this agent presents to instances and to servers outside the mesh. */
 import { GrapevineError } from "../../core/errors.ts";
 import type { ExternalTls } from "../../core/router/external-hosts.ts";
-import { notReadable } from "../../policies/egress/client-secret.ts";
+import { notReadable } from "../../policies/gateways/client-secret.ts";
 import type { UpstreamTarget } from "../../transport/http/dial.ts";
 import { openTlsSecret } from "../policies/secrets.ts";
 import type { SecretReader } from "./gateway-listeners.ts";

@@ -7,9 +7,9 @@ import type { ServiceKey } from "../../core/types.ts";
 import type { ServiceDetail } from "../../observe/contract.ts";
 import { formatDuration, shortService } from "../../observe/format.ts";
 import { BREAKER_DEFAULTS } from "../../policies/breaker.ts";
+import type { CompiledRouting } from "../../policies/compiled-routing.ts";
 import type { ActiveFault } from "../../policies/faults/injection.ts";
 import { RETRY_DEFAULTS } from "../../policies/retry.ts";
-import type { CompiledRouting } from "../../policies/routes/routing.ts";
 import { describeAccess, describeData, describeLimit, describeRule } from "./policy-words.ts";
 
 type Policies = ServiceDetail["policies"];

@@ -27,12 +27,12 @@ import {
   validateSigner,
 } from "../../membership/policies/statement.ts";
 import type { PolicySignature } from "../../observe/contract.ts";
+import { CompiledRouting } from "../../policies/compiled-routing.ts";
 import type { ServiceSpec } from "../../policies/documents/core-kinds.ts";
 import { hasEnded, withoutEnded } from "../../policies/documents/injected-faults.ts";
 import { PolicyIndex } from "../../policies/documents/policy-index.ts";
 import { gatewayPorts } from "../../policies/gateways/gateway-routing.ts";
 import type { GatewayHosts } from "../../policies/gateways/gateway-status.ts";
-import { CompiledRouting } from "../../policies/routes/routing.ts";
 import { bypassWarnings } from "../../policies/services/warnings.ts";
 import { type MeshFacts, statusOf } from "../../policies/status.ts";
 import type { NodeIdentity } from "../../transport/identity/node-identity.ts";

@@ -7,7 +7,7 @@ import type { PolicyDocument } from "../../core/policy.ts";
 import { SeededRandom } from "../../core/random.ts";
 import type { RouteTable, Routing } from "../../core/router/routing.ts";
 import type { ServiceKey, WallMillis } from "../../core/types.ts";
-import { CompiledRouting } from "../../policies/routes/routing.ts";
+import { CompiledRouting } from "../../policies/compiled-routing.ts";
 import type { SimSocket } from "../../sim/wire/socket.ts";
 import { Mesh } from "../../test/core/proxy-mesh.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";

@@ -4,7 +4,7 @@
  * caller are determined once, so a request only costs one lookup unless they have conditions on it.
  */
 import type { ArrivedHead } from "../../core/inbound/inbound-policy.ts";
-import { readingsOf } from "./path-readings.ts";
+import { readingsOf } from "../routes/path-readings.ts";
 import { type AccessPorts, type AccessRule, matchesCaller, matchesRequest } from "./rules.ts";
 
 export interface AccessVerdict {

@@ -3,8 +3,8 @@ import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument, PolicyObject } from "../../core/policy.ts";
 import { SeededRandom } from "../../core/random.ts";
 import type { ServiceKey, WallMillis } from "../../core/types.ts";
+import { CompiledRouting } from "../compiled-routing.ts";
 import { keyOfObject } from "../documents/kinds.ts";
-import { CompiledRouting } from "../routes/routing.ts";
 import { AccessTable } from "./access-table.ts";
 import type { AccessVerdict } from "./rule-set.ts";
 

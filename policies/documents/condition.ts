@@ -15,3 +15,11 @@ export function dated(condition: Condition, { generation, acceptedAt }: PolicyDo
   const lastTransitionTime = formatUtc(acceptedAt);
   return { type, status, reason, message, lastTransitionTime, observedGeneration: generation };
 }
+
+const LISTED_MAX = 20;
+
+/** Names for the message of a condition. */
+export function listed(names: readonly string[]): string {
+  const more = names.length > LISTED_MAX ? ` and ${names.length - LISTED_MAX} more` : "";
+  return names.toSorted().slice(0, LISTED_MAX).join(", ") + more;
+}

@@ -8,6 +8,7 @@ import { type Condition, dated } from "../documents/condition.ts";
 import { isEnforceable } from "../documents/kinds.ts";
 import { compareAge, groupedBy, type PolicyIndex } from "../documents/policy-index.ts";
 import { parentOf } from "../gateways/attachment.ts";
+import { gatewaySecretOf, notReadable, readerIdsOf } from "../gateways/client-secret.ts";
 import { controllerOf } from "../gateways/gateway-status.ts";
 import { gatewayOf } from "../gateways/listener-sets.ts";
 import { isRoute, Route } from "../routes/route.ts";
@@ -20,7 +21,6 @@ import {
   tlsTargetsOf,
   unreadablePart,
 } from "./backend-tls.ts";
-import { gatewaySecretOf, notReadable, readerIdsOf } from "./client-secret.ts";
 
 /** Gateway API's limit. */
 const ANCESTORS_MAX = 16;

@@ -20,7 +20,7 @@ import {
 import { authorityIn, configMapOf, isConfigMapRef } from "../documents/certificate-authority.ts";
 import { fieldsAt, valueAt } from "../documents/fields.ts";
 import { compareAge, PolicyIndex } from "../documents/policy-index.ts";
-import { type ClientSecret, gatewaySecretOf, withClientSecret } from "./client-secret.ts";
+import { type ClientSecret, gatewaySecretOf, withClientSecret } from "../gateways/client-secret.ts";
 
 export interface TlsTarget {
   readonly name: string;

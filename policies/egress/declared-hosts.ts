@@ -9,7 +9,7 @@ import { authorityIn, configMapOf } from "../documents/certificate-authority.ts"
 import { EXTERNAL_HOST_KIND, type ExternalHostSpec } from "../documents/external-hosts.ts";
 import { problemsOf } from "../documents/kinds.ts";
 import { compareAge, PolicyIndex } from "../documents/policy-index.ts";
-import { clientSecretOf, withClientSecret } from "./client-secret.ts";
+import { clientSecretOf, withClientSecret } from "../gateways/client-secret.ts";
 
 /** Of the only instance that such a service has. */
 const INSTANCE = "outside";

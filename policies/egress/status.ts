@@ -4,7 +4,12 @@ import { authorityIn, configMapOf, isConfigMapRef } from "../documents/certifica
 import { type Condition, dated } from "../documents/condition.ts";
 import type { ExternalHostSpec } from "../documents/external-hosts.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
-import { clientSecretOf, notReadable, readerIdsOf, type SecretProblem } from "./client-secret.ts";
+import {
+  clientSecretOf,
+  notReadable,
+  readerIdsOf,
+  type SecretProblem,
+} from "../gateways/client-secret.ts";
 
 export function externalHostStatus(
   document: PolicyDocument,

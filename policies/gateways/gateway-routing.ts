@@ -13,13 +13,13 @@ import type {
 } from "../../core/router/routing.ts";
 import type { Random } from "../../core/seams.ts";
 import { PolicyIndex } from "../documents/policy-index.ts";
-import { gatewaySecretOf } from "../egress/client-secret.ts";
 import { backendOf, type ResolveBackend } from "../routes/backends.ts";
 import { isRoute, Route } from "../routes/route.ts";
 import { guardSpellings } from "../routes/spellings.ts";
 import { answerNothing, previewNothing, type RuleTable, routeTable } from "../routes/table.ts";
 import { attach, parentOf } from "./attachment.ts";
 import type { ClientCheck } from "./client-certificates.ts";
+import { gatewaySecretOf } from "./client-secret.ts";
 import { isGranted } from "./grants.ts";
 import { compareHosts, hostFits } from "./hostnames.ts";
 import { addressesOf, isListening, type Listener, listenersOf } from "./listeners.ts";

@@ -4,11 +4,11 @@ import { type Condition, dated } from "../documents/condition.ts";
 import type { GatewaySpec } from "../documents/gateways.ts";
 import { GATEWAY_GROUP } from "../documents/kinds.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
-import { gatewaySecretOf } from "../egress/client-secret.ts";
 import { isRoute, Route } from "../routes/route.ts";
 import { validateRoute } from "../routes/route-problem.ts";
 import { attach, parentOf } from "./attachment.ts";
 import { hasOptionalChecks } from "./client-certificates.ts";
+import { gatewaySecretOf } from "./client-secret.ts";
 import { gatewayOf, isAllowed } from "./listener-sets.ts";
 import {
   addressesOf,

@@ -6,11 +6,11 @@ import type { DataRules, Privacy } from "../../core/privacy.ts";
 import type { DecisionRecord } from "../../core/record.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { InstanceView, MeshView } from "../../core/view.ts";
+import type { CompiledRouting } from "../compiled-routing.ts";
 import { DATA_POLICY_KIND } from "../documents/data-policies.ts";
 import { isEnforceable, OWN_GROUP } from "../documents/kinds.ts";
 import { targetsOf } from "../documents/targets.ts";
 import { isRoute, Route } from "../routes/route.ts";
-import type { CompiledRouting } from "../routes/routing.ts";
 import { backendsOf } from "../services/declarations.ts";
 import { CombinedRules, nameOf, specOf } from "./data-rules.ts";
 

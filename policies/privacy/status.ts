@@ -2,7 +2,7 @@
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
-import type { Condition } from "../documents/condition.ts";
+import { type Condition, listed } from "../documents/condition.ts";
 import { DATA_POLICY_KIND } from "../documents/data-policies.ts";
 import { isEnforceable } from "../documents/kinds.ts";
 import type { BackendObject } from "../documents/references.ts";
@@ -10,8 +10,6 @@ import { targetsOf } from "../documents/targets.ts";
 import { backendOf } from "../routes/backends.ts";
 import { isRoute, parentService, Route, referencesOf } from "../routes/route.ts";
 import { isInside } from "./data-rules.ts";
-
-const LISTED_MAX = 20;
 
 /** `documents`: those in force, whose routes may lead the requests of its targets to other services. */
 export function dataPolicyConditions(
@@ -72,9 +70,4 @@ function reachedFrom(
     if (parents.some(isTarget)) return all;
     return backends.some(isTarget) ? all.filter((each) => !backends.includes(each)) : [];
   });
-}
-
-export function listed(names: readonly string[]): string {
-  const more = names.length > LISTED_MAX ? ` and ${names.length - LISTED_MAX} more` : "";
-  return names.toSorted().slice(0, LISTED_MAX).join(", ") + more;
 }

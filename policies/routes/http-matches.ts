@@ -7,7 +7,6 @@
  */
 
 import { asciiTarget, decodedText, targetText } from "../../core/http/syntax.ts";
-import { decodedPath } from "../access/path-readings.ts";
 import { compilePattern, type Pattern } from "../documents/pattern.ts";
 import type { HttpMatchSpec } from "../documents/routes.ts";
 import {
@@ -18,6 +17,7 @@ import {
   queryConditions,
   queryFits,
 } from "./conditions.ts";
+import { decodedPath } from "./path-readings.ts";
 import { normalPrefix } from "./paths.ts";
 import type { RequestFacts } from "./request-facts.ts";
 

@@ -12,7 +12,7 @@ import type {
   RoutePreview,
   RouteTable,
 } from "../../core/router/routing.ts";
-import { readingsOf } from "../access/path-readings.ts";
+import { readingsOf } from "./path-readings.ts";
 import type { Rule } from "./rule.ts";
 
 export interface RuleFinder {

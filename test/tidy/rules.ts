@@ -83,6 +83,9 @@ const SUBFOLDER_ORDER: Readonly<Record<string, string>> = {
   core:
     "bytes collections dns rate ring tls trust < http schema < http2 stream < link < router < " +
     "inbound outbound < actors memory",
+  policies:
+    "documents < limits network routes < access faults gateways < services < " +
+    "egress privacy requirements review",
   agent:
     "actors registrations < config < client policies telemetry < identity < listeners < " +
     "names threads < capture < kubernetes < observe < audit < api < daemon < embedded",

@@ -14,7 +14,7 @@ import { PolicyReplica } from "../../../membership/policies/replica.ts";
 import { Answers } from "../../../observe/answers.ts";
 import { Merged } from "../../../observe/merged.ts";
 import { surroundingsAt } from "../../../observe/surroundings.ts";
-import { CompiledRouting } from "../../../policies/routes/routing.ts";
+import { CompiledRouting } from "../../../policies/compiled-routing.ts";
 import { SystemClock } from "../../../transport/clock.ts";
 import {
   fakeSigner,

@@ -2,8 +2,8 @@ import type { PolicyDocument } from "../../../core/policy.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type { WallMillis } from "../../../core/types.ts";
 import type { MeshView } from "../../../core/view.ts";
+import { CompiledRouting } from "../../../policies/compiled-routing.ts";
 import { DataPolicies } from "../../../policies/privacy/data-policies.ts";
-import { CompiledRouting } from "../../../policies/routes/routing.ts";
 import { meshView } from "../../agent/views.ts";
 
 export function dataPolicy(spec: object, name = "customers"): PolicyDocument {

@@ -3,7 +3,7 @@ import type { PolicyDocument } from "../../../core/policy.ts";
 import { SeededRandom } from "../../../core/random.ts";
 import type { Forwarding, RouteDecision, RoutedRequest } from "../../../core/router/routing.ts";
 import type { ServiceKey, WallMillis } from "../../../core/types.ts";
-import { CompiledRouting } from "../../../policies/routes/routing.ts";
+import { CompiledRouting } from "../../../policies/compiled-routing.ts";
 
 export const ORDERS = "shop/orders" as ServiceKey;
 let age = 0;

@@ -2,10 +2,10 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../../core/random.ts";
 import type { RoutedRequest } from "../../../core/router/routing.ts";
+import { CompiledRouting } from "../../../policies/compiled-routing.ts";
 import type { HttpMatchSpec } from "../../../policies/documents/routes.ts";
 import type { Condition } from "../../../policies/routes/conditions.ts";
 import { compareHttpMatches, readHttpMatch } from "../../../policies/routes/http-matches.ts";
-import { CompiledRouting } from "../../../policies/routes/routing.ts";
 import { at, backend, decide, forwarded, ORDERS, request, route, routing, to } from "./fixture.ts";
 
 describe("the best match", () => {

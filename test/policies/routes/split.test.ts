@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { SeededRandom } from "../../../core/random.ts";
-import { CompiledRouting } from "../../../policies/routes/routing.ts";
+import { CompiledRouting } from "../../../policies/compiled-routing.ts";
 import { seeds } from "../../support/seeds.ts";
 import { forwarded, route } from "./fixture.ts";
 

@@ -6,7 +6,7 @@ import { valueAt } from "../documents/fields.ts";
 import { GATEWAY_BACKEND } from "../documents/gateway-tls.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import { groupOf, type ObjectRef } from "../documents/references.ts";
-import { isGranted } from "../gateways/grants.ts";
+import { isGranted } from "./grants.ts";
 
 export interface SecretProblem {
   readonly reason: string;

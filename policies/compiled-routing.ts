@@ -5,20 +5,20 @@
  * only recompiles the affected services, so that traffic splits of the others are not reset.
  */
 
-import type { PolicyDocument } from "../../core/policy.ts";
-import type { ExternalHosts } from "../../core/router/external-hosts.ts";
-import type { InstanceTls, RouteTable, Routing } from "../../core/router/routing.ts";
-import type { Random } from "../../core/seams.ts";
-import type { ServiceKey } from "../../core/types.ts";
-import type { ServiceDeclaration } from "../../core/view.ts";
-import type { ServiceSpec } from "../documents/core-kinds.ts";
-import { problemsOf } from "../documents/kinds.ts";
-import { BackendTls } from "../egress/backend-tls.ts";
-import { DeclaredHosts } from "../egress/declared-hosts.ts";
-import { backendsOf, declarationOf, declareServices, isService } from "../services/declarations.ts";
-import { isRoute, ROUTE_KINDS, Route } from "./route.ts";
-import { guardSpellings } from "./spellings.ts";
-import { TABLES } from "./table.ts";
+import type { PolicyDocument } from "../core/policy.ts";
+import type { ExternalHosts } from "../core/router/external-hosts.ts";
+import type { InstanceTls, RouteTable, Routing } from "../core/router/routing.ts";
+import type { Random } from "../core/seams.ts";
+import type { ServiceKey } from "../core/types.ts";
+import type { ServiceDeclaration } from "../core/view.ts";
+import type { ServiceSpec } from "./documents/core-kinds.ts";
+import { problemsOf } from "./documents/kinds.ts";
+import { BackendTls } from "./egress/backend-tls.ts";
+import { DeclaredHosts } from "./egress/declared-hosts.ts";
+import { isRoute, ROUTE_KINDS, Route } from "./routes/route.ts";
+import { guardSpellings } from "./routes/spellings.ts";
+import { TABLES } from "./routes/table.ts";
+import { backendsOf, declarationOf, declareServices, isService } from "./services/declarations.ts";
 
 interface Attachment {
   readonly route: Route;
