@@ -3,6 +3,7 @@ import type { ObjectHistory } from "../agent/observe/policy-versions.ts";
 import type { PolicyObject } from "../core/policy.ts";
 import { keyOfObject } from "../policies/documents/kinds.ts";
 import { type Call, type Flag, usageError } from "./command.ts";
+import { warnOfUnheard } from "./output.ts";
 import { readKind } from "./policy-kinds.ts";
 
 export const NAMESPACE_FLAG: Flag = {
@@ -29,6 +30,7 @@ export async function fetchHistory(call: Call): Promise<NamedHistory> {
   const key = keyOfObject({ apiVersion, kind, metadata: { name } }, await namespaceOf(call));
   const query = new URLSearchParams({ ...key });
   const history = (await call.agent().get(`/v1/policies/history?${query}`)) as ObjectHistory;
+  warnOfUnheard(call, history, "earlier versions may be missing");
   const metadata = key.namespace === "" ? { name } : { name, namespace: key.namespace };
   const title = `${kind} ${key.namespace === "" ? name : `${key.namespace}/${name}`}`;
   return { ...history, title, named: { apiVersion, kind, metadata } };

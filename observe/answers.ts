@@ -13,6 +13,7 @@ import type {
   Sight,
   Signals,
   Timeline,
+  Unheard,
   Verdict,
 } from "./contract.ts";
 import type { AppliedChange, Drill, Facts, Validity } from "./facts.ts";
@@ -101,6 +102,21 @@ export class Answers {
     return this.#verdict;
   }
 
+  /** The live members on whose reports these answers do not rest. */
+  unheard(): Unheard {
+    const { asked, surroundings } = this.#question;
+    const live = surroundings.nodes.filter(
+      ({ state, revoked }) => !revoked && (state === "alive" || state === "suspect"),
+    );
+    const names = new Set(live.map(({ name }) => name));
+    const missing = asked.filter(({ agent, answered }) => !answered && names.has(agent));
+    const wasAsked = ({ agent }: Asked) => this.#facts.parts.has(agent);
+    return {
+      silent: missing.filter(wasAsked).map(({ agent }) => agent),
+      notAsked: missing.filter((each) => !wasAsked(each)).map(({ agent }) => agent),
+    };
+  }
+
   overview(): Overview {
     const { surroundings, asked, notAsked, merged } = this.#question;
     const { at } = this.#facts;
@@ -111,6 +127,7 @@ export class Answers {
       seenFrom: surroundings.self,
       asked,
       notAsked,
+      unheard: this.unheard(),
       services: this.#facts.services.map((service) => this.#rowOf(service)),
       edges: this.#edges(this.#facts.tally.edges()),
       changes: changes.slice(-CHANGES_SHOWN).reverse(),

@@ -109,6 +109,14 @@ export interface Asked {
   readonly why: string;
 }
 
+/** The live agents whose answers to a query are missing, by name. */
+export interface Unheard {
+  /** They gave no usable answer in time. */
+  readonly silent: readonly string[];
+  /** There were too many agents or too little time, or their addresses were not known yet. */
+  readonly notAsked: readonly string[];
+}
+
 /** GET /v1/mesh/overview?at=MS */
 export interface Overview extends Verdict {
   readonly at: number;
@@ -117,6 +125,7 @@ export interface Overview extends Verdict {
   readonly asked: readonly Asked[];
   /** Live members that were not asked, because there are too many. */
   readonly notAsked: number;
+  readonly unheard: Unheard;
   readonly services: readonly ServiceRow[];
   readonly edges: readonly Edge[];
   readonly changes: readonly Change[];
@@ -242,6 +251,8 @@ export interface Nodes {
   /** The most common view first. */
   readonly views: readonly SharedView[];
   readonly silent: readonly string[];
+  /** Those among them that were not asked, because there are too many. */
+  readonly notAsked: readonly string[];
   /** The last change of a member, and how long it took to reach everyone; null: not seen to spread. */
   readonly changedAt: number | null;
   readonly spreadMs: number | null;
@@ -309,11 +320,13 @@ export interface PolicyDetail extends PolicyRow {
   /** Those that it affects; "shop/*" for a whole namespace. */
   readonly services: readonly string[];
   readonly rules: readonly RuleTraffic[];
+  /** The agents whose requests the daily figures of the rules lack. */
+  readonly uncounted: readonly string[];
   readonly versions: readonly PolicyVersion[];
 }
 
 /** GET /v1/mesh/requests?at=MS&service=NAMESPACE/NAME */
-export interface RequestList {
+export interface RequestList extends Unheard {
   /** One for each trace, the newest first. */
   readonly rows: readonly RequestRow[];
   /** The services whose requests other agents show to this one: "NAMESPACE/NAME" with "*". */
@@ -356,7 +369,7 @@ export interface Hop extends RequestRow {
   readonly servedMs: readonly (number | null)[];
 }
 
-/** GET /v1/mesh/requests/ID: the trace of the request with this id, or with this trace id. */
+/** GET /v1/mesh/requests/ID, with `Unheard`: the trace with this id, or that of this request. */
 export interface RequestDetail {
   readonly trace: string;
   /** The outermost first, each followed by what it caused. */

@@ -1,4 +1,5 @@
 /** Numbers as people read them: two or three significant digits, always with a unit. */
+import type { Unheard } from "./contract.ts";
 
 export { statusText } from "../core/outcome.ts";
 
@@ -59,4 +60,17 @@ export function listNames(names: readonly string[], max = 4): string {
     return `${names.slice(0, max - 1).join(", ")} and ${names.length - max + 1} more`;
   if (names.length < 2) return names.join("");
   return `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`;
+}
+
+const UNHEARD_NAMED_MAX = 10;
+
+/** "no answer from a and b; c was not asked", or "" if nobody is missing. Earlier releases omit the lists. */
+export function describeUnheard({ silent = [], notAsked = [] }: Partial<Unheard>): string {
+  const verb = notAsked.length === 1 ? "was" : "were";
+  return [
+    silent.length > 0 && `no answer from ${listNames(silent, UNHEARD_NAMED_MAX)}`,
+    notAsked.length > 0 && `${listNames(notAsked, UNHEARD_NAMED_MAX)} ${verb} not asked`,
+  ]
+    .filter(Boolean)
+    .join("; ");
 }

@@ -28,6 +28,9 @@ export function nodesOf(facts: Facts, changes: readonly Change[]): Nodes {
     silent: silent
       .filter(({ state, revoked }) => state !== "left" && !revoked)
       .map(({ name }) => name),
+    notAsked: silent
+      .filter(({ name, state }) => state === "alive" && !parts.has(name))
+      .map(({ name }) => name),
     changedAt: last?.at ?? null,
     spreadMs:
       last === undefined || last.seen.length < 2 ? null : (last.seen.at(-1)?.afterMs ?? null),

@@ -1,7 +1,8 @@
 /** The mesh as all agents together see it: what the page, `status` and `top` show. */
 import { isLabel } from "../../core/names.ts";
 import type { Answers } from "../../observe/answers.ts";
-import type { RequestDetail, RequestList } from "../../observe/contract.ts";
+import type { RequestDetail, RequestList, Unheard } from "../../observe/contract.ts";
+import { describeUnheard } from "../../observe/format.ts";
 import { notALabel } from "../registrations/schema.ts";
 import type { LocalNode } from "./node.ts";
 import { ApiError } from "./problem.ts";
@@ -14,7 +15,7 @@ const DIGITS = /^\d{1,15}$/;
 
 export const MESH_ROUTES: readonly Route[] = [
   ask("/v1/mesh/overview", (answers) => answers.overview()),
-  ask("/v1/mesh/verdict", (answers) => answers.verdict),
+  ask("/v1/mesh/verdict", (answers) => ({ ...answers.verdict, unheard: answers.unheard() })),
   ask("/v1/mesh/timeline", (answers) => answers.timeline()),
   ask("/v1/mesh/nodes", (answers) => answers.nodes()),
   ask("/v1/mesh/events", (answers) => answers.changes()),
@@ -72,10 +73,15 @@ async function findRequests(call: ApiCall): Promise<RequestList> {
   return await node.requests.list({ service, isNotable: which === "notable", before });
 }
 
-async function showRequest({ node, params: [id = ""] }: ApiCall): Promise<RequestDetail> {
-  const detail = await node.requests.detail(id);
-  if (detail !== undefined) return detail;
-  throw new ApiError("not_found", `no agent remembers a request or trace ${id}`, {
+async function showRequest({ node, params: [id = ""] }: ApiCall): Promise<RequestDetail & Unheard> {
+  const { detail, ...unheard } = await node.requests.detail(id);
+  if (detail !== undefined) return { ...detail, ...unheard };
+  const missing = describeUnheard(unheard);
+  const message =
+    missing === ""
+      ? `no agent remembers a request or trace ${id}`
+      : `no agent that answered remembers a request or trace ${id}; ${missing}`;
+  throw new ApiError("not_found", message, {
     remedy: "the proxy returns the id in grapevine-request-id; agents keep only recent requests",
   });
 }

@@ -7,7 +7,7 @@ import type { Millis, NodeId } from "../../core/types.ts";
 import type { MemberView } from "../../core/view.ts";
 import type { AccessReport } from "../../policies/access/access-control.ts";
 import { FileFolder } from "../../transport/storage/file-folder.ts";
-import type { Asker } from "../observe/ask.ts";
+import type { Queries } from "../queries/queries.ts";
 import { Attendance } from "./attendance.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { Denials } from "./denials.ts";
@@ -25,7 +25,7 @@ const FIRST_PUBLISH_MINUTES = { min: 5, max: 15 };
 export interface AuditorOptions extends Pick<UsageOptions, "fingerprintOf"> {
   readonly log: AuditLog;
   readonly dataDir: string;
-  readonly asker: Asker;
+  readonly queries: Queries;
   readonly signer: () => Signer;
   readonly verifier: Verifier;
   readonly warn: (text: string) => void;
@@ -43,7 +43,7 @@ export class Auditor {
   #timer: Timer | undefined;
 
   constructor(options: AuditorOptions) {
-    const { log, dataDir, asker, warn, fingerprintOf } = options;
+    const { log, dataDir, queries, warn, fingerprintOf } = options;
     const folder = (path: string, what: string) =>
       new FileFolder(path, (error) => warn(`cannot keep ${what}: ${error.message}`));
     this.#options = options;
@@ -53,10 +53,10 @@ export class Auditor {
     this.#attendance = new Attendance(usageFolder);
     this.usage = new Usage({
       folder: usageFolder,
-      wall: () => asker.clock.wall(),
+      wall: () => queries.clock.wall(),
       fingerprintOf,
     });
-    this.totals = new UsageSearch(asker, this.usage, this.#attendance);
+    this.totals = new UsageSearch(queries, this.usage, this.#attendance);
     const { min, max } = FIRST_PUBLISH_MINUTES;
     this.#minutesToPublish = min + Math.random() * (max - min);
     this.#awaitMinute();
@@ -74,16 +74,8 @@ export class Auditor {
 
   /** The member has died or left, and may be removed before the next minute. */
   onGone(id: NodeId): void {
-    const member = this.#options.asker.view().members.get(id);
+    const member = this.#options.queries.view().members.get(id);
     if (member !== undefined) this.#noteMembers([member]);
-  }
-
-  /** The answer to another agent; undefined if it asks for something else. */
-  answer(
-    peer: NodeId,
-    fields: Record<string, unknown>,
-  ): Promise<Uint8Array> | Uint8Array | undefined {
-    return this.#witnesses.answer(peer, fields) ?? this.totals.answer(peer, fields);
   }
 
   /** Signs the last line, and has other agents keep that. Rejects with `storage_failed`. */
@@ -97,16 +89,16 @@ export class Auditor {
   }
 
   async verify(): Promise<Verification> {
-    const { log, asker } = this.#options;
+    const { log, queries } = this.#options;
     // Heads first: one that is published meanwhile must not name a line that was not read.
-    const testimony = await this.#witnesses.gather(asker.view().self);
+    const testimony = await this.#witnesses.gather(queries.view().self);
     await log.flush();
-    return await log.whilePaused(() => verifyLog(log.folder, testimony, asker.clock.wall()));
+    return await log.whilePaused(() => verifyLog(log.folder, testimony, queries.clock.wall()));
   }
 
   /** `member`: a name, or the id of any agent that has ever been a member. Rejects with `not_found`. */
   async headsOf(member: string): Promise<Testimony> {
-    const { members } = this.#options.asker.view();
+    const { members } = this.#options.queries.view();
     const named = [...members.values()].filter(({ name }) => name === member).map(({ id }) => id);
     const [id, ...others] = isNodeId(member) ? [member] : named;
     if (id !== undefined && others.length === 0) return await this.#witnesses.gather(id);
@@ -126,21 +118,23 @@ export class Auditor {
     await Promise.all([this.usage.save(), log.close()]);
   }
 
-  #noteMembers(members: Iterable<MemberView> = this.#options.asker.view().members.values()): void {
-    const nowMs = this.#options.asker.clock.wall();
+  #noteMembers(
+    members: Iterable<MemberView> = this.#options.queries.view().members.values(),
+  ): void {
+    const nowMs = this.#options.queries.clock.wall();
     this.#attendance.note(members, nowMs);
     this.#attendance.save(nowMs);
   }
 
   /** On the minute, so that a day's total ends at midnight. */
   #awaitMinute(): void {
-    const { clock } = this.#options.asker;
+    const { clock } = this.#options.queries;
     const at = clock.now() + MINUTE_MS - (clock.wall() % MINUTE_MS);
     this.#timer = clock.at(at as Millis, () => this.#onMinute());
   }
 
   #onMinute(): void {
-    const { log, asker } = this.#options;
+    const { log, queries } = this.#options;
     this.#awaitMinute();
     this.#denials.drain(log.record);
     this.#noteMembers();
@@ -148,7 +142,7 @@ export class Auditor {
     this.#minutesToPublish -= 1;
     if (this.#minutesToPublish > 0) return;
     this.#minutesToPublish = PUBLISH_MINUTES;
-    this.#kept.expire(asker.clock.wall());
+    this.#kept.expire(queries.clock.wall());
     // The log has reported its fault itself.
     this.publish().catch(() => {});
   }

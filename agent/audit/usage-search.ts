@@ -6,7 +6,7 @@ import { formatUtc } from "../../core/trust/utc.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { MemberView } from "../../core/view.ts";
 import { nameOfMember } from "../../observe/surroundings.ts";
-import { type Asker, ask, forEachPeer, peersOf } from "../observe/ask.ts";
+import type { Queries } from "../queries/queries.ts";
 import {
   type Attendance,
   type Attendee,
@@ -28,6 +28,8 @@ const KIND = "usage";
 /** A call of a link has room for 256 KiB, and a row takes less than 500 bytes. */
 const PAGE_ROWS = 500;
 const PAGES_MAX = 64;
+/** Commands wait two minutes for a report. */
+const GATHERING_MS_MAX = 90_000;
 /** The former members in one answer. One is enough to make a report incomplete. */
 const FORMER_MAX = 100;
 const UNIX_MS_MAX = 253_402_300_799_999;
@@ -57,28 +59,31 @@ interface Memories {
 }
 
 export class UsageSearch {
-  readonly #asker: Asker;
+  readonly #queries: Queries;
   readonly #usage: Usage;
   readonly #attendance: Attendance;
 
-  constructor(asker: Asker, usage: Usage, attendance: Attendance) {
+  constructor(queries: Queries, usage: Usage, attendance: Attendance) {
     this.#attendance = attendance;
-    this.#asker = asker;
+    this.#queries = queries;
     this.#usage = usage;
+    queries.handle(KIND, (fields, peer) => this.#answer(fields, peer));
   }
 
   /** One item for each member, and each former one that any agent remembers from the period, by name. */
   async gather(question: UsageQuestion): Promise<readonly AgentUsage[]> {
-    const view = this.#asker.view();
+    const view = this.#queries.view();
     const answers = new Map<string, UsageTotals | string>([[view.self, this.#own(question)]]);
     const attendees = new Map(this.#attendees(question.days).map((each) => [each.id, each]));
     const memories: Memories = { attendees, selves: new Map(), ofAsker: [] };
-    await forEachPeer(peersOf(view).peers, async (peer) => {
-      answers.set(peer.id, await this.#askPeer(peer, question, memories));
+    // The result gives a reason for every member without totals, including those not asked.
+    await this.#queries.askAll({
+      askingMsMax: GATHERING_MS_MAX,
+      ask: async (peer) => answers.set(peer.id, await this.#askPeer(peer, question, memories)),
     });
     const absence = ({ state }: MemberView) =>
       state === "dead" ? "it is dead" : state === "left" ? "it has left" : "it was not asked";
-    const today = Math.floor(this.#asker.clock.wall() / DAY_MS);
+    const today = Math.floor(this.#queries.clock.wall() / DAY_MS);
     const periodStart = (today - question.days + 1) * DAY_MS;
     const present = [...view.members.values()].map((member): AgentUsage => {
       const totals = answers.get(member.id) ?? absence(member);
@@ -102,17 +107,16 @@ export class UsageSearch {
     return [...present, ...former].sort((one, other) => (one.agent < other.agent ? -1 : 1));
   }
 
-  /** The answer to another agent; undefined if it asks for something else. */
-  answer(
+  #answer(
+    { days, namespace, after }: Record<string, unknown>,
     peer: NodeId,
-    { kind, days, namespace, after }: Record<string, unknown>,
   ): Uint8Array | undefined {
-    if (kind !== KIND || !isWhole(days, USAGE_DAYS_MAX)) return undefined;
+    if (!isWhole(days, USAGE_DAYS_MAX)) return undefined;
     if (typeof namespace !== "string" || !isWhole(after, PAGE_ROWS * PAGES_MAX)) return undefined;
     // New rows come last, so the pages fit together although requests go on.
     const { rows, ...period } = this.#own({ days, namespace });
     const hasMore = rows.length > after + PAGE_ROWS;
-    const { members, self } = this.#asker.view();
+    const { members, self } = this.#queries.view();
     const attendees = this.#attendees(days);
     const both = attendees.filter(({ id }) => !hasMore && (id === self || id === peer));
     const former = attendees
@@ -123,8 +127,8 @@ export class UsageSearch {
   }
 
   #attendees(days: number): Attendee[] {
-    const nowMs = this.#asker.clock.wall();
-    this.#attendance.note(this.#asker.view().members.values(), nowMs);
+    const nowMs = this.#queries.clock.wall();
+    this.#attendance.note(this.#queries.view().members.values(), nowMs);
     return this.#attendance.within(days, nowMs);
   }
 
@@ -145,7 +149,7 @@ export class UsageSearch {
     const all: UsageRow[] = [];
     for (let page = 0; page < PAGES_MAX; page += 1) {
       const after = page * PAGE_ROWS;
-      const { reply, isUnknown, why } = await ask(this.#asker, peer, {
+      const { reply, isUnknown, why } = await this.#queries.ask(peer, {
         ...question,
         kind: KIND,
         after,
@@ -162,7 +166,7 @@ export class UsageSearch {
       }
       for (const each of readAttendees(both).slice(0, 2)) {
         if (each.id === peer.id) selves.set(each.id, each);
-        else if (each.id === this.#asker.view().self) ofAsker.push(each);
+        else if (each.id === this.#queries.view().self) ofAsker.push(each);
       }
       all.push(...readRows(rows.slice(0, PAGE_ROWS)));
       if (hasMore !== true) return { since, days, dropped, rows: all };

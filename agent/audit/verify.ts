@@ -1,5 +1,6 @@
 /** Checks an audit log: each line against the one before, and the chain against the heads that others hold. */
 import { formatUtc } from "../../core/trust/utc.ts";
+import type { Unheard } from "../../observe/contract.ts";
 import { listNames } from "../../observe/format.ts";
 import { hashOf, type Link, NO_HASH, type ParsedLine, parseLine } from "./entry.ts";
 import { AUDIT_RETENTION, linesOf, listSegments, mayBeginAt, type Retention } from "./segments.ts";
@@ -9,7 +10,7 @@ const LISTED_MAX = 20;
 /** How far a clock may have been set back between a head and the next line. */
 const CLOCK_SLACK_MS = 86_400_000;
 
-export interface Verification {
+export interface Verification extends Unheard {
   /** "unwitnessed": the chain holds, but no other agent has a head for it. */
   readonly result: "intact" | "unwitnessed" | "broken";
   readonly entries: number;
@@ -21,12 +22,11 @@ export interface Verification {
   readonly problems: readonly string[];
   /** The numbers of `audit.gap` entries: the agent itself has recorded that others may be missing. */
   readonly gaps: readonly number[];
-  readonly silent: readonly string[];
 }
 
 export async function verifyLog(
   folder: string,
-  { heads, silent }: Testimony,
+  { heads, silent, notAsked }: Testimony,
   nowMs: number,
   retention: Retention = AUDIT_RETENTION,
 ): Promise<Verification> {
@@ -57,6 +57,7 @@ export async function verifyLog(
     problems: [...problems.slice(0, LISTED_MAX), ...refuted.slice(0, LISTED_MAX)],
     gaps: gaps.slice(-LISTED_MAX),
     silent,
+    notAsked,
   };
 }
 

@@ -6,32 +6,30 @@ import { decode, encode } from "../../core/codec.ts";
 import type { Signer, Verifier } from "../../core/seams.ts";
 import { isNodeId, isRecord } from "../../core/trust/fields.ts";
 import type { NodeId } from "../../core/types.ts";
+import type { Unheard } from "../../observe/contract.ts";
 import { nameOfMember } from "../../observe/surroundings.ts";
-import { type Asker, ask, forEachPeer, peersOf } from "../observe/ask.ts";
+import { ASKED_MAX, livePeers, type Queries } from "../queries/queries.ts";
 import type { Link } from "./entry.ts";
 import { HEADS_MAX, type Head, type KeptHeads, readHead, signHead } from "./heads.ts";
 
 const KEEP = "audit-head";
 const TELL = "audit-heads";
 
-export interface Publication extends Link {
-  /** The agents that have stored the head, and those that have not. */
+export interface Publication extends Link, Unheard {
+  /** The agents that have stored the head. */
   readonly witnesses: readonly string[];
-  readonly silent: readonly string[];
 }
 
 export interface WitnessedHead extends Head {
   readonly witnesses: readonly string[];
 }
 
-export interface Testimony {
+export interface Testimony extends Unheard {
   readonly heads: readonly WitnessedHead[];
-  /** Agents that did not answer, and may hold further heads. */
-  readonly silent: readonly string[];
 }
 
 export interface WitnessSources {
-  readonly asker: Asker;
+  readonly queries: Queries;
   readonly kept: KeptHeads;
   readonly signer: () => Signer;
   readonly verifier: Verifier;
@@ -45,27 +43,36 @@ export class Witnesses {
 
   constructor(sources: WitnessSources) {
     this.#sources = sources;
+    const { queries, kept } = sources;
+    queries.handle(KEEP, async ({ head }, peer) =>
+      encode({ isKept: await this.#keep(peer, head) }),
+    );
+    queries.handle(TELL, ({ member }) =>
+      isNodeId(member) ? encode({ heads: kept.of(member) }) : undefined,
+    );
   }
 
   async publish({ seq, hash }: Link): Promise<Publication> {
-    const { asker, signer } = this.#sources;
+    const { queries, signer } = this.#sources;
     // The same bytes again take none of the places that a witness has for this agent.
     if (this.#signed?.hash !== hash) {
-      this.#signed = { hash, message: signHead({ seq, hash, at: asker.clock.wall() }, signer()) };
+      this.#signed = { hash, message: signHead({ seq, hash, at: queries.clock.wall() }, signer()) };
     }
     const question = { kind: KEEP, head: this.#signed.message };
-    const [witnesses, silent]: [string[], string[]] = [[], []];
-    await forEachPeer(peersOf(asker.view()).peers, async (peer) => {
-      const { reply } = await ask(asker, peer, question);
-      (fieldOf(reply, "isKept") === true ? witnesses : silent).push(nameOfMember(peer));
+    const { answers, ...unheard } = await queries.askAll({
+      askedMax: ASKED_MAX,
+      ask: async (peer) => {
+        const { reply } = await queries.ask(peer, question);
+        return fieldOf(reply, "isKept") === true ? true : undefined;
+      },
     });
-    return { seq, hash, witnesses: witnesses.sort(), silent: silent.sort() };
+    return { seq, hash, witnesses: answers.map(({ agent }) => agent), ...unheard };
   }
 
   /** The heads of a member's log that agents other than that member hold. */
   async gather(member: NodeId): Promise<Testimony> {
-    const { asker, kept, verifier } = this.#sources;
-    const view = asker.view();
+    const { queries, kept, verifier } = this.#sources;
+    const view = queries.view();
     const found = new Map<string, { head: Head | undefined; witnesses: string[] }>();
     const take = (messages: readonly unknown[], witness: string) => {
       for (const message of messages.slice(0, HEADS_MAX)) {
@@ -79,33 +86,25 @@ export class Witnesses {
     };
     const self = view.members.get(view.self);
     if (self !== undefined) take(kept.of(member), nameOfMember(self));
-    const silent: string[] = [];
-    const peers = peersOf(view).peers.filter(({ id }) => id !== member);
-    await forEachPeer(peers, async (peer) => {
-      const messages = fieldOf((await ask(asker, peer, { kind: TELL, member })).reply, "heads");
-      if (Array.isArray(messages)) take(messages, nameOfMember(peer));
-      else silent.push(nameOfMember(peer));
+    const { answers, ...unheard } = await queries.askAll({
+      peers: livePeers(view).filter(({ id }) => id !== member),
+      ask: async (peer) => {
+        const messages = fieldOf((await queries.ask(peer, { kind: TELL, member })).reply, "heads");
+        return Array.isArray(messages) ? messages : undefined;
+      },
     });
+    for (const { agent, value } of answers) take(value, agent);
     const heads = [...found.values()].flatMap(({ head, witnesses }) =>
       head === undefined ? [] : [{ ...head, witnesses: witnesses.sort() }],
     );
-    return { heads: heads.sort((one, other) => one.at - other.at), silent: silent.sort() };
-  }
-
-  /** The answer to another agent; undefined if it asks for something else. */
-  answer(
-    peer: NodeId,
-    { kind, head, member }: Record<string, unknown>,
-  ): Promise<Uint8Array> | Uint8Array | undefined {
-    if (kind === TELL && isNodeId(member)) return encode({ heads: this.#sources.kept.of(member) });
-    return kind === KEEP ? this.#keep(peer, head).then((isKept) => encode({ isKept })) : undefined;
+    return { heads: heads.sort((one, other) => one.at - other.at), ...unheard };
   }
 
   async #keep(peer: NodeId, message: unknown): Promise<boolean> {
-    const { asker, kept, verifier } = this.#sources;
+    const { queries, kept, verifier } = this.#sources;
     if (this.#storing.has(peer) || readHead(message, peer, verifier) === undefined) return false;
     this.#storing.add(peer);
-    const isKept = await kept.add(peer, message as Uint8Array, asker.clock.wall());
+    const isKept = await kept.add(peer, message as Uint8Array, queries.clock.wall());
     this.#storing.delete(peer);
     return isKept;
   }

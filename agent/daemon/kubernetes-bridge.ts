@@ -13,7 +13,6 @@ import { BridgeIdentity } from "../kubernetes/bridge/identity.ts";
 import type { MeshAccess } from "../kubernetes/bridge/publisher.ts";
 import { readBridgeSettings } from "../kubernetes/bridge/settings.ts";
 import { watchClusterConcerns } from "../kubernetes/cluster-concerns.ts";
-import { type Asker, ask } from "../observe/ask.ts";
 import { gatewayAgents } from "../policies/gateway-agents.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Agent } from "./agent.ts";
@@ -66,18 +65,12 @@ export async function openKubernetesBridge(
   };
 }
 
-function meshAccessOf({ node, policies, events, clock }: AgentParts): MeshAccess {
-  const asker: Asker = {
-    clock,
-    view: () => node.view(),
-    call: (...question) => node.links.call(...question),
-  };
+function meshAccessOf({ node, policies, events, clock, queries }: AgentParts): MeshAccess {
   return {
     clock,
     policies,
     replica: node.policies,
-    memberOf: (id) => node.view().members.get(id),
-    ask: (member, question) => ask(asker, member, question),
+    queries,
     gatewayAgents: () => gatewayAgents(node.directory, node.view()),
     hasInstances: (service) =>
       (node.view().services.get(service as ServiceKey)?.instances.length ?? 0) > 0,

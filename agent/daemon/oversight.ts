@@ -19,10 +19,10 @@ import type { Inventory } from "../audit/inventory.ts";
 import { decisionsOf, rowsOf, trafficOf } from "../audit/permissions.ts";
 import { composeAuditReport } from "../audit/report.ts";
 import { fingerprint } from "../audit/usage.ts";
-import type { Asker } from "../observe/ask.ts";
 import type { WatchSources } from "../observe/mesh-watch.ts";
 import { PolicyPage } from "../observe/policy-page.ts";
 import { signatureOf } from "../policies/signature.ts";
+import type { Queries } from "../queries/queries.ts";
 import type { EventBus } from "../telemetry/events.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { MetricsRegistry } from "../telemetry/metrics.ts";
@@ -62,12 +62,12 @@ export function auditEvents(events: EventBus, { record }: AuditLog): void {
   });
 }
 
-export function openAuditor(parts: EarlyParts, node: Node, asker: Asker): Auditor {
+export function openAuditor(parts: EarlyParts, node: Node, queries: Queries): Auditor {
   const { audit, config, trust, log } = parts;
   return new Auditor({
     log: audit,
     dataDir: config.dataDir,
-    asker,
+    queries,
     signer: () => trust.identity.signer,
     verifier: new KeyVerifier(),
     warn: (text) => log.component("storage").warn(text),
@@ -108,7 +108,12 @@ export function oversightOf(parts: AgentParts): Oversight {
       answers: () => watch.answers(),
       accessRules: async (policy) => {
         const usage = await auditor.totals.gather({ days: 1, namespace: policy.namespace });
-        return trafficOf(policy, decisionsOf(rowsOf(usage)));
+        return {
+          rules: trafficOf(policy, decisionsOf(rowsOf(usage))),
+          uncounted: usage.flatMap(({ agent, totals }) =>
+            typeof totals === "string" ? agent : [],
+          ),
+        };
       },
     }),
     audit: auditor,

@@ -5,12 +5,12 @@ import { type PolicyStatement, validatePolicy } from "../../membership/policies/
 import type { MeshNode } from "../../node/mesh-node.ts";
 import { KeyVerifier } from "../../transport/identity/signing.ts";
 import { FileFolder } from "../../transport/storage/file-folder.ts";
-import type { Asker } from "../observe/ask.ts";
 import { RecentChanges } from "../observe/policy-changes.ts";
 import { PolicyVersions } from "../observe/policy-versions.ts";
 import { changeBy, PolicyHistory, type Succession } from "../policies/history.ts";
 import { signatureOf, signerOf } from "../policies/signature.ts";
 import { titleOf } from "../policies/submitted.ts";
+import type { Queries } from "../queries/queries.ts";
 import type { EarlyParts } from "./parts.ts";
 import { isRevoked } from "./revocations.ts";
 
@@ -27,7 +27,7 @@ export class PolicyJournal {
   readonly #folder: FileFolder;
   readonly #startedAt: number;
 
-  constructor(parts: EarlyParts, node: MeshNode<LocalInstance>, asker: Asker) {
+  constructor(parts: EarlyParts, node: MeshNode<LocalInstance>, queries: Queries) {
     const { config, log, trust, clock } = parts;
     this.#parts = parts;
     this.#node = node;
@@ -38,7 +38,7 @@ export class PolicyJournal {
     this.history = new PolicyHistory(node.policies.store, this.#folder);
     const verifier = new KeyVerifier();
     this.versions = new PolicyVersions({
-      asker,
+      queries,
       history: this.history,
       isRevoked: (certificate) => isRevoked(certificate, trust, clock.wall()),
       isGenuine: (statement) => validatePolicy(statement, verifier, trust.checkOwner) === undefined,

@@ -18,7 +18,6 @@ import type { Auditor } from "../audit/auditor.ts";
 import { kubectlDeletion, ownerOf } from "../kubernetes/owner.ts";
 import { GATEWAYS_QUESTION, type Gateways } from "../listeners/gateways.ts";
 import { ActorHosts } from "../observe/actor-hosts.ts";
-import type { Asker } from "../observe/ask.ts";
 import { CallerSearch } from "../observe/caller-search.ts";
 import { MeshWatch } from "../observe/mesh-watch.ts";
 import { type ConditionSources, ownCondition } from "../observe/own-condition.ts";
@@ -53,7 +52,7 @@ export function openWatch(
   node: MeshNode<LocalInstance>,
   gateways: Gateways,
 ): Watching {
-  const { clock, events, observation, records, data } = parts;
+  const { clock, events, observation, records, data, queries } = parts;
   const { history, roster, delays, served } = observation;
   observation.traffic.takeUnrecorded = () => node.actors.router.tally.take();
   const actorHosts = new ActorHosts(node.actors, clock, parts.registry);
@@ -68,39 +67,31 @@ export function openWatch(
     reasons: () => readinessOf({ ...parts, node }, true).reasons,
     unreached: () => parts.planes.addressing.unreached(),
   };
-  const asker: Asker = {
-    clock,
-    view: () => node.view(),
-    call: (peer, address, payload, deadlineMs, done) =>
-      node.links.call(peer, address, payload, deadlineMs, done),
-  };
   const certificateOf = (member: NodeId) =>
     readKeptCertificate(node.directory.get(member)?.certificate);
   const observedBy = (member: NodeId) => certificateOf(member)?.observe ?? [];
-  const requests = new RequestSearch(records, served, asker, observedBy);
-  requests.mayObserve = (member, record) => node.privacy.mayObserve(member, record);
+  const requests = new RequestSearch({
+    queries,
+    records,
+    served,
+    observedBy,
+    mayObserve: (member, record) => node.privacy.mayObserve(member, record),
+  });
+  queries.handle(GATEWAYS_QUESTION, () => gateways.report().then(encode));
   const { exporter } = observation;
   if (exporter !== undefined) {
-    observation.spread = new TraceSpread(asker, records, (recorded) => exporter.add(recorded));
+    observation.spread = new TraceSpread(queries, records, (recorded) => exporter.add(recorded));
   }
-  const callers = new CallerSearch(asker, (namespace) => node.access.seen.of(namespace));
-  const journal = new PolicyJournal(parts, node, asker);
-  const auditor = openAuditor(parts, node, asker);
-  const profiles = new ProfileSearch({ ...asker, records, served, control: node.control });
+  const callers = new CallerSearch(queries, (namespace) => node.access.seen.of(namespace));
+  const journal = new PolicyJournal(parts, node, queries);
+  const auditor = openAuditor(parts, node, queries);
+  const profiles = new ProfileSearch({ queries, records, served, control: node.control });
   const unmet = watchRequirements(parts, node);
   const gatewayFindings = watchGateways(parts, node, gateways);
   const watch = new MeshWatch({
-    ...asker,
+    queries,
     history,
     roster,
-    answerOther: (peer, fields) =>
-      requests.answer(peer, fields) ??
-      callers.answer(fields) ??
-      profiles.answer(fields) ??
-      journal.versions.answer(fields) ??
-      auditor.answer(peer, fields) ??
-      observation.spread?.answer(fields) ??
-      (fields["kind"] === GATEWAYS_QUESTION ? gateways.report().then(encode) : undefined),
     condition: () => conditionOf(sources, parts),
     violations: (egress) => [...unmet(egress), ...gatewayFindings()],
     eventsAfter: (seq) => reportedAfter(events, seq),

@@ -2,48 +2,44 @@
 import { decode, encode } from "../../core/codec.ts";
 import { isRecord, isText } from "../../core/trust/fields.ts";
 import type { ServiceKey } from "../../core/types.ts";
-import { nameOfMember } from "../../observe/surroundings.ts";
+import type { Unheard } from "../../observe/contract.ts";
 import type { SeenCaller } from "../../policies/access/seen-callers.ts";
-import { type Asker, ask, forEachPeer, peersOf } from "./ask.ts";
+import type { Queries } from "../queries/queries.ts";
 
 const KIND = "callers";
 /** What one answer has room for. */
 const ROWS_MAX = 2_000;
 const TEXT_MAX = 127;
 
-export interface CallerList {
+export interface CallerList extends Unheard {
   readonly callers: readonly SeenCaller[];
-  /** Agents that did not answer; they may know further callers. */
-  readonly silent: readonly string[];
 }
 
 export class CallerSearch {
-  readonly #asker: Asker;
+  readonly #queries: Queries;
   readonly #seenHere: (namespace: string) => readonly SeenCaller[];
 
-  constructor(asker: Asker, seenHere: (namespace: string) => readonly SeenCaller[]) {
-    this.#asker = asker;
+  constructor(queries: Queries, seenHere: (namespace: string) => readonly SeenCaller[]) {
+    this.#queries = queries;
     this.#seenHere = seenHere;
+    queries.handle(KIND, ({ namespace }) => {
+      if (typeof namespace !== "string") return undefined;
+      const rows = seenHere(namespace).slice(0, ROWS_MAX);
+      return encode({ callers: rows.map(({ service, caller }) => [service, caller]) });
+    });
   }
 
   async list(namespace: string): Promise<CallerList> {
-    const callers = [...this.#seenHere(namespace)];
-    const silent: string[] = [];
-    const { peers } = peersOf(this.#asker.view());
-    await forEachPeer(peers, async (peer) => {
-      const { reply } = await ask(this.#asker, peer, { kind: KIND, namespace });
-      const rows = reply && readRows(reply);
-      if (rows === undefined) silent.push(nameOfMember(peer));
-      else callers.push(...rows.filter(({ service }) => service.startsWith(`${namespace}/`)));
+    const { answers, ...unheard } = await this.#queries.askAll({
+      ask: async (peer) => {
+        const { reply } = await this.#queries.ask(peer, { kind: KIND, namespace });
+        return reply && readRows(reply);
+      },
     });
-    return { callers, silent: silent.sort() };
-  }
-
-  /** The answer to another agent; undefined if it asks for something else. */
-  answer({ kind, namespace }: Record<string, unknown>): Uint8Array | undefined {
-    if (kind !== KIND || typeof namespace !== "string") return undefined;
-    const rows = this.#seenHere(namespace).slice(0, ROWS_MAX);
-    return encode({ callers: rows.map(({ service, caller }) => [service, caller]) });
+    const seenThere = answers
+      .flatMap(({ value }) => value)
+      .filter(({ service }) => service.startsWith(`${namespace}/`));
+    return { callers: [...this.#seenHere(namespace), ...seenThere], ...unheard };
   }
 }
 

@@ -1,10 +1,3 @@
-/**
- * Polls all agents for their traffic while someone is looking, and answers queries from their reports. The
- * first query waits for them, a second at most; later ones are answered from the last round. Half a minute
- * after the last query, it stops polling and forgets the reports.
- */
-import { GrapevineError } from "../../core/errors.ts";
-import type { CallDone } from "../../core/link/calls.ts";
 import type { Timer } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import type { InstanceView, MemberView, MeshView } from "../../core/view.ts";
@@ -19,7 +12,6 @@ import {
   type AgentReport,
   type Condition,
   composeReport,
-  decodeQuestion,
   decodeReport,
   encodeReport,
   type ReportedEvent,
@@ -30,7 +22,7 @@ import {
 import type { Roster } from "../../observe/roster.ts";
 import { Standings } from "../../observe/standing.ts";
 import { nameOfMember, surroundingsAt } from "../../observe/surroundings.ts";
-import { type Asker, ask, forEachPeer, peersOf } from "./ask.ts";
+import { ASKED_MAX, livePeers, type Queries } from "../queries/queries.ts";
 
 const ROUND_INTERVAL_MS = 2_000;
 const INTEREST_MS = 30_000;
@@ -43,12 +35,9 @@ const OWN_BUCKETS = 30;
 const REUSED_MS = 500;
 /** In a round, to one agent: its history may take several answers. */
 const QUESTIONS_MAX = 4;
-/** Of all peers together, in a second. */
-const ANSWERS_PER_SECOND_MAX = 500;
 
-type Answer = Promise<Uint8Array> | Uint8Array | undefined;
-
-export interface WatchSources extends Asker {
+export interface WatchSources {
+  readonly queries: Queries;
   readonly history: History;
   readonly roster: Roster;
   readonly condition: () => Condition;
@@ -62,8 +51,6 @@ export interface WatchSources extends Asker {
   /** Findings for violated requirements, given the egress setting of each agent that has answered. */
   readonly violations: (egress: ReadonlyMap<string, string>) => readonly Finding[];
   readonly policiesOf: (service: string) => ServiceDetail["policies"];
-  /** The answer to a peer's query of another kind, if it is supported. */
-  readonly answerOther: (peer: NodeId, fields: Record<string, unknown>) => Answer;
 }
 
 export class MeshWatch {
@@ -81,7 +68,6 @@ export class MeshWatch {
   /** As of the last round or answer. */
   #standings: Standings | undefined;
   #latest: { readonly answers: Answers; readonly at: Millis } | undefined;
-  #answeredIn = { second: 0, count: 0 };
 
   constructor(sources: WatchSources) {
     const { history, eventsAfter } = sources;
@@ -97,11 +83,17 @@ export class MeshWatch {
       closedBefore: (bucket) => history.closedBefore(bucket),
       eventsAfter,
     };
+    sources.queries.handle("report", (fields) => {
+      const question = readReportQuestion(fields);
+      return (
+        question && encodeReport(composeReport(question, this.#condition(), this.#reportSource))
+      );
+    });
   }
 
   /** The mesh at a moment of the kept history, in Unix milliseconds; by default now. */
   async answers(at?: number): Promise<Answers> {
-    const { clock } = this.#sources;
+    const { clock } = this.#sources.queries;
     this.#interestUntil = clock.now() + INTEREST_MS;
     if (clock.now() - this.#askedAt >= ROUND_INTERVAL_MS) this.#ask();
     if (clock.now() - this.#askedAt >= STALE_MS && this.#round !== undefined) {
@@ -123,32 +115,9 @@ export class MeshWatch {
     return this.#answer(merged, undefined).verdict;
   }
 
-  /** Answers another agent's query; malformed ones do no harm. */
-  onQuestion(peer: NodeId, payload: Uint8Array, respond: CallDone): void {
-    if (this.#isOverAsked()) {
-      respond(new GrapevineError("overloaded", "this agent is asked too often"), undefined);
-      return;
-    }
-    const fields = decodeQuestion(payload);
-    const answer = fields === undefined ? undefined : this.#answerTo(peer, fields);
-    if (answer instanceof Promise) void answer.then((bytes) => respond(undefined, bytes));
-    else if (answer !== undefined) respond(undefined, answer);
-    else {
-      const message = "this agent does not support the query";
-      respond(new GrapevineError("unsupported", message), undefined);
-    }
-  }
-
   stop(): void {
     this.#timer?.cancel();
     this.#interestUntil = 0;
-  }
-
-  #answerTo(peer: NodeId, fields: Record<string, unknown>): Answer {
-    const { answerOther } = this.#sources;
-    const question = readReportQuestion(fields);
-    if (question === undefined) return answerOther(peer, fields);
-    return encodeReport(composeReport(question, this.#condition(), this.#reportSource));
   }
 
   #condition(): Condition {
@@ -156,16 +125,10 @@ export class MeshWatch {
     return { ...this.#sources.condition(), ...(trust && { trust }) };
   }
 
-  #isOverAsked(): boolean {
-    const second = Math.floor(this.#sources.clock.now() / 1_000);
-    if (this.#answeredIn.second !== second) this.#answeredIn = { second, count: 0 };
-    this.#answeredIn.count += 1;
-    return this.#answeredIn.count > ANSWERS_PER_SECOND_MAX;
-  }
-
   #answer(merged: Merged, at: number | undefined): Answers {
-    const { clock, roster, validityOf, policiesOf, eventsAfter, drills } = this.#sources;
+    const { roster, validityOf, policiesOf, eventsAfter, drills } = this.#sources;
     const { isRevoked, isShutOut } = this.#sources;
+    const { clock } = this.#sources.queries;
     const nowMs = clock.wall();
     merged.advance(nowMs);
     const present = this.#retainCurrent(merged);
@@ -213,7 +176,7 @@ export class MeshWatch {
   #ask(): void {
     if (this.#round !== undefined) return;
     this.#timer?.cancel();
-    const { clock } = this.#sources;
+    const { clock } = this.#sources.queries;
     const startedAt = clock.now();
     this.#round = this.#askAll().then(() => {
       this.#round = undefined;
@@ -224,7 +187,7 @@ export class MeshWatch {
   }
 
   #goOn(): void {
-    if (this.#sources.clock.now() < this.#interestUntil) {
+    if (this.#sources.queries.clock.now() < this.#interestUntil) {
       this.#ask();
       return;
     }
@@ -235,15 +198,21 @@ export class MeshWatch {
 
   async #askAll(): Promise<void> {
     const merged = this.#merged;
-    const { peers, notAsked } = peersOf(this.#retainCurrent(merged));
+    const peers = livePeers(this.#retainCurrent(merged));
     this.#addSelf(merged);
-    this.#notAsked = notAsked;
-    await forEachPeer(peers, (peer) => this.#askPeer(merged, peer));
+    // Answers are given before the round ends, and each part records the silence of its agent.
+    this.#notAsked = Math.max(0, peers.length - ASKED_MAX);
+    await this.#sources.queries.askAll({
+      peers,
+      askedMax: ASKED_MAX,
+      askingMsMax: Number.POSITIVE_INFINITY,
+      ask: (peer) => this.#askPeer(merged, peer),
+    });
   }
 
   /** Forgets the reports of members that have left or were replaced; returns the view without the latter. */
   #retainCurrent(merged: Merged): MeshView {
-    this.#standings = new Standings(this.#sources.view(), this.#sources.isRevoked);
+    this.#standings = new Standings(this.#sources.queries.view(), this.#sources.isRevoked);
     const view = this.#standings.currentView();
     merged.retain((agent) => view.members.has(agent) && view.members.get(agent)?.state !== "left");
     return view;
@@ -264,7 +233,7 @@ export class MeshWatch {
 
   /** Resolves with whether the peer has answered. */
   async #askOnce(merged: Merged, part: Part, peer: MemberView): Promise<boolean> {
-    const answer = await ask(this.#sources, peer, part.question());
+    const answer = await this.#sources.queries.ask(peer, part.question());
     const { reply, isUnknown, why, atMs, doubtMs } = answer;
     const report = reply === undefined ? undefined : decodeReport(reply);
     if (report !== undefined) merged.add(part, this.#withOpenDoubts(report), atMs, doubtMs);
@@ -276,7 +245,7 @@ export class MeshWatch {
 
   /** Buckets before `from` are left out. */
   #addSelf(merged: Merged, from = 0): void {
-    const { view, clock } = this.#sources;
+    const { view, clock } = this.#sources.queries;
     const present = view();
     const member = present.members.get(present.self);
     if (member === undefined) return;
@@ -293,7 +262,7 @@ export class MeshWatch {
   }
 
   #pause(ms: number): Promise<void> {
-    const { clock } = this.#sources;
+    const { clock } = this.#sources.queries;
     return new Promise((resolve) => clock.at((clock.now() + ms) as Millis, resolve));
   }
 }

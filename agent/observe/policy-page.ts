@@ -19,7 +19,9 @@ export interface PageSources {
   readonly versions: Pick<PolicyVersions, "of">;
   readonly answers: () => Promise<Answers>;
   /** The rules of an AccessPolicy, with the requests that each has decided today. */
-  readonly accessRules: (policy: PolicyDocument) => Promise<readonly RuleTraffic[]>;
+  readonly accessRules: (
+    policy: PolicyDocument,
+  ) => Promise<Pick<PolicyDetail, "rules" | "uncounted">>;
 }
 
 export class PolicyPage {
@@ -40,21 +42,22 @@ export class PolicyPage {
     const [found] = this.#sources.policies.standings(name);
     if (found === undefined) return undefined;
     const { document, ...standing } = found;
-    const [{ versions }, rules] = await Promise.all([
+    const [{ versions }, traffic] = await Promise.all([
       this.#sources.versions.of(document),
-      this.#rulesOf(document),
+      isAccessPolicy(document)
+        ? this.#sources.accessRules(document)
+        : this.#rulesOf(document).then((rules) => ({ rules, uncounted: [] })),
     ]);
     return {
       ...nameOf(document),
       ...standing,
       services: reachOf(document),
-      rules,
+      ...traffic,
       versions: versions.map(({ object: _, ...version }) => version),
     };
   }
 
   async #rulesOf(document: PolicyDocument): Promise<readonly RuleTraffic[]> {
-    if (isAccessPolicy(document)) return await this.#sources.accessRules(document);
     if (problemsOf(document.object).length > 0) return [];
     const isLimit = document.kind === "RateLimit";
     if (!isLimit && !isRoute(document)) return [];

@@ -7,19 +7,20 @@ import type { PolicyKey, PolicyObject } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import type { MemberView } from "../../core/view.ts";
 import { type PolicyStatement, readPolicy } from "../../membership/policies/statement.ts";
-import type { PolicyVersion } from "../../observe/contract.ts";
+import type { PolicyVersion, Unheard } from "../../observe/contract.ts";
 import { isSecret } from "../policies/changes.ts";
 import { changeBy, HISTORY_VERSIONS_MAX, type PolicyHistory } from "../policies/history.ts";
 import { withoutSeals } from "../policies/secrets.ts";
 import { type IsRevoked, signatureOf } from "../policies/signature.ts";
-import { type Asker, ask, forEachPeer, peersOf } from "./ask.ts";
+import { livePeers, type Queries } from "../queries/queries.ts";
 
 const KIND = "policy-versions";
 /** A call of a link has room for 256 KiB. */
 const ANSWER_BYTES_MAX = 224 * 1024;
-const ASKED_MAX = 32;
+const HISTORY_ASKED_MAX = 32;
 
-export interface ObjectHistory {
+/** Unheard agents are listed only if versions are missing. */
+export interface ObjectHistory extends Unheard {
   /** The version in force first. `object` is null for a deletion. */
   readonly versions: readonly (PolicyVersion & { readonly object: PolicyObject | null })[];
   /** How many of the last versions no agent has provided. */
@@ -27,7 +28,7 @@ export interface ObjectHistory {
 }
 
 export interface VersionSources {
-  readonly asker: Asker;
+  readonly queries: Queries;
   readonly history: PolicyHistory;
   readonly isRevoked: IsRevoked;
   /** Whether its signatures and certificates were valid when it was accepted. */
@@ -39,23 +40,28 @@ export class PolicyVersions {
 
   constructor(sources: VersionSources) {
     this.#sources = sources;
+    sources.queries.handle(KIND, ({ hashes }) => this.#answer(hashes));
   }
 
   async of(key: PolicyKey): Promise<ObjectHistory> {
-    const { asker } = this.#sources;
-    // Those that have run longest have seen most.
-    const peers = peersOf(asker.view()).peers.sort((one, other) => one.epoch - other.epoch);
-    await forEachPeer(peers.slice(0, ASKED_MAX), async (peer) => {
-      for (let isUseful = true; isUseful; ) isUseful = await this.#fetch(key, peer);
+    const { queries, history } = this.#sources;
+    const { silent, notAsked } = await queries.askAll({
+      // Those that have run longest have seen most.
+      peers: livePeers(queries.view()).sort((one, other) => one.epoch - other.epoch),
+      askedMax: HISTORY_ASKED_MAX,
+      ask: (peer) => this.#fetch(key, peer),
     });
-    return this.#known(key);
+    const versions = this.#known(key);
+    const missing = history.missing(key).length;
+    if (missing === 0) return { versions, missing, silent: [], notAsked: [] };
+    return { versions, missing, silent, notAsked };
   }
 
-  #known(key: PolicyKey): ObjectHistory {
+  #known(key: PolicyKey): ObjectHistory["versions"] {
     const { history, isRevoked } = this.#sources;
     const statements = history.versions(key);
     const replaced = new Set(statements.flatMap(({ basis }) => basis));
-    const versions = statements.map((statement, at) => {
+    return statements.map((statement, at) => {
       const { object, basis, hash } = statement;
       const former = statements.find((each) => each.hash === basis[0]);
       return {
@@ -66,12 +72,10 @@ export class PolicyVersions {
         object: object !== null && isSecret(key) ? withoutSeals(object) : object,
       } as const;
     });
-    return { versions, missing: history.missing(key).length };
   }
 
-  /** The answer to another agent; undefined if it asks for something else. */
-  answer({ kind, hashes }: Record<string, unknown>): Uint8Array | undefined {
-    if (kind !== KIND || !Array.isArray(hashes)) return undefined;
+  #answer(hashes: unknown): Uint8Array | undefined {
+    if (!Array.isArray(hashes)) return undefined;
     const messages: Uint8Array[] = [];
     let bytes = 0;
     for (const hash of hashes.slice(0, HISTORY_VERSIONS_MAX)) {
@@ -84,19 +88,20 @@ export class PolicyVersions {
     return encode({ messages });
   }
 
-  /** Resolves with whether the peer had something new. */
-  async #fetch(key: PolicyKey, peer: MemberView): Promise<boolean> {
-    const { asker, history, isGenuine } = this.#sources;
+  /** Asks as long as the peer has something new. Resolves with undefined if it stops answering. */
+  async #fetch(key: PolicyKey, peer: MemberView): Promise<true | undefined> {
+    const { queries, history, isGenuine } = this.#sources;
     const hashes = history.missing(key);
-    if (hashes.length === 0) return false;
-    const { reply } = await ask(asker, peer, { kind: KIND, hashes });
+    if (hashes.length === 0) return true;
+    const { reply } = await queries.ask(peer, { kind: KIND, hashes });
     const fields = reply && decode(reply);
     const messages = isRecord(fields) ? fields["messages"] : undefined;
-    for (const message of Array.isArray(messages) ? messages.slice(0, hashes.length) : []) {
+    if (!Array.isArray(messages)) return undefined;
+    for (const message of messages.slice(0, hashes.length)) {
       const statement = message instanceof Uint8Array ? readPolicy(new Uint8Array(message)) : "";
       if (typeof statement === "string" || !hashes.includes(statement.hash)) continue;
       if (isGenuine(statement)) history.keep(statement);
     }
-    return history.missing(key).length < hashes.length;
+    return history.missing(key).length < hashes.length ? await this.#fetch(key, peer) : true;
   }
 }

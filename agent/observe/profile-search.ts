@@ -8,9 +8,8 @@ import type { NodeId } from "../../core/types.ts";
 import type { ControlLoop } from "../../membership/control-loop.ts";
 import { type MeshProfile, type Profile, readProfile } from "../../observe/profile/contract.ts";
 import { layoutOf, profileSteps } from "../../observe/profile/summarize.ts";
-import { nameOfMember } from "../../observe/surroundings.ts";
+import { livePeers, type Queries } from "../queries/queries.ts";
 import type { ServedRequests } from "../telemetry/served-requests.ts";
-import { type Asker, ask, forEachPeer } from "./ask.ts";
 
 const KIND = "profile";
 /** A profile takes a fifth of a second, so a peer must not make this agent compute one after another. */
@@ -18,7 +17,8 @@ const REUSED_MS = 3_000;
 /** Between its steps. A request needs several turns of the event loop. */
 const PAUSE_MS = 10;
 
-export interface ProfileSources extends Asker {
+export interface ProfileSources {
+  readonly queries: Queries;
   readonly records: Records;
   readonly served: ServedRequests;
   readonly control: Pick<ControlLoop, "withMembership">;
@@ -30,33 +30,32 @@ export class ProfileSearch {
 
   constructor(sources: ProfileSources) {
     this.#sources = sources;
+    sources.queries.handle(KIND, ({ lastMs }) =>
+      isWhole(lastMs, Number.MAX_SAFE_INTEGER) ? this.#recent(lastMs) : undefined,
+    );
   }
 
   async collect(lastMs: number): Promise<MeshProfile> {
-    const view = this.#sources.view();
-    const profiles: MeshProfile["profiles"][number][] = [];
-    const silent: string[] = [];
-    const question = { kind: KIND, lastMs };
-    const up = [...view.members.values()].filter(({ state }) =>
-      ["alive", "suspect"].includes(state),
-    );
-    await forEachPeer(up, async (member) => {
-      // A busy agent may miss the first deadline, but has its answer ready for the second.
-      const askOnce = async () => (await ask(this.#sources, member, question)).reply;
-      const reply = member.self
-        ? await this.#own(lastMs)
-        : ((await askOnce()) ?? (await askOnce()));
-      const profile = reply && readProfile(decode(reply));
-      if (profile === undefined) silent.push(nameOfMember(member));
-      else profiles.push({ ...profile, agent: nameOfMember(member) });
+    const { queries } = this.#sources;
+    const view = queries.view();
+    const self = view.members.get(view.self);
+    const { answers, ...unheard } = await queries.askAll({
+      peers: [...(self === undefined ? [] : [self]), ...livePeers(view)],
+      ask: async (member) => {
+        // A busy agent may miss the first deadline, but has its answer ready for the second.
+        const askOnce = async () => (await queries.ask(member, { kind: KIND, lastMs })).reply;
+        const reply = member.self
+          ? await this.#own(lastMs)
+          : ((await askOnce()) ?? (await askOnce()));
+        return reply && readProfile(decode(reply));
+      },
     });
-    return { ...layoutOf(view), profiles, silent: silent.sort() };
+    const profiles = answers.map(({ agent, value }) => ({ ...value, agent }));
+    return { ...layoutOf(view), profiles, ...unheard };
   }
 
-  /** The answer to another agent; undefined if it asks for something else. */
-  answer({ kind, lastMs }: Record<string, unknown>): Promise<Uint8Array> | undefined {
-    if (kind !== KIND || !isWhole(lastMs, Number.MAX_SAFE_INTEGER)) return undefined;
-    const { clock } = this.#sources;
+  #recent(lastMs: number): Promise<Uint8Array> {
+    const { clock } = this.#sources.queries;
     if (this.#answer === undefined || clock.now() - this.#answer.at >= REUSED_MS) {
       this.#answer = { bytes: this.#own(lastMs), at: clock.now() };
     }
@@ -64,7 +63,8 @@ export class ProfileSearch {
   }
 
   async #own(lastMs: number): Promise<Uint8Array> {
-    const { clock, records, served, control, view } = this.#sources;
+    const { records, served, control } = this.#sources;
+    const { clock, view } = this.#sources.queries;
     const { members, self } = view();
     const items = records.newest();
     const sent = { items, isFull: items.length >= RECORDS_NEWEST_MAX };

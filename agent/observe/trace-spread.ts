@@ -7,8 +7,9 @@ import type { DecisionRecord } from "../../core/record.ts";
 import type { Recorded, Records } from "../../core/records.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import { traceIdOf } from "../../observe/trace.ts";
-import { type Asker, ask } from "./ask.ts";
+import type { Queries } from "../queries/queries.ts";
 
+const KIND = "export";
 const PAUSE_MS = 1_000;
 /** To each agent, in each pause; further ones are left to the sampler. */
 const TRACES_MAX = 100;
@@ -18,7 +19,7 @@ const HOPS_MAX = 100;
 const TRACE = /^[0-9a-f]{16,32}$/;
 
 export class TraceSpread {
-  readonly #asker: Asker;
+  readonly #queries: Queries;
   readonly #records: Records;
   readonly #export: (recorded: Recorded) => void;
   readonly #waiting = new Map<NodeId, Set<string>>();
@@ -26,10 +27,11 @@ export class TraceSpread {
   #isWaiting = false;
 
   /** `exportRecord` is not called for records whose trace is sampled. */
-  constructor(asker: Asker, records: Records, exportRecord: (recorded: Recorded) => void) {
-    this.#asker = asker;
+  constructor(queries: Queries, records: Records, exportRecord: (recorded: Recorded) => void) {
+    this.#queries = queries;
     this.#records = records;
     this.#export = exportRecord;
+    queries.handle(KIND, ({ traces }) => this.#answer(traces));
   }
 
   /** This record was exported because of a problem. */
@@ -38,9 +40,8 @@ export class TraceSpread {
     this.#tell(record);
   }
 
-  /** The answer to an agent that begins; undefined if it asks for something else. */
-  answer({ kind, traces }: Record<string, unknown>): Uint8Array | undefined {
-    if (kind !== "export" || !Array.isArray(traces) || traces.length > TRACES_MAX) return undefined;
+  #answer(traces: unknown): Uint8Array | undefined {
+    if (!Array.isArray(traces) || traces.length > TRACES_MAX) return undefined;
     const known = traces.filter((trace) => typeof trace === "string" && TRACE.test(trace));
     this.#exportAll(new Set(known as string[]));
     return encode({});
@@ -66,20 +67,20 @@ export class TraceSpread {
     }
     if (this.#isWaiting || this.#waiting.size === 0) return;
     this.#isWaiting = true;
-    const { clock } = this.#asker;
+    const { clock } = this.#queries;
     clock.at((clock.now() + PAUSE_MS) as Millis, () => this.#send());
   }
 
   #send(): void {
     this.#isWaiting = false;
-    const { members, self } = this.#asker.view();
+    const { members, self } = this.#queries.view();
     const waiting = [...this.#waiting];
     this.#waiting.clear();
     for (const [agent, traces] of waiting) {
       const peer = members.get(agent);
       if (agent === self) this.#exportAll(traces);
       else if (peer !== undefined && peer.link !== "" && peer.state === "alive") {
-        void ask(this.#asker, peer, { kind: "export", traces: [...traces] });
+        void this.#queries.ask(peer, { kind: KIND, traces: [...traces] });
       }
     }
   }

@@ -4,7 +4,7 @@ import type { Report } from "../../agent/audit/report.ts";
 import type { CallerList } from "../../agent/observe/caller-search.ts";
 import { listNames } from "../../observe/format.ts";
 import type { Call, Command } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warnOfUnheard } from "../output.ts";
 import { warn } from "../policy-files.ts";
 
 const REPORT_TIMEOUT_MS = 120_000;
@@ -24,15 +24,12 @@ export const command: Command = {
   async run(call) {
     const [namespace = ""] = call.positionals;
     const path = `/v1/mesh/callers?namespace=${encodeURIComponent(namespace)}`;
-    const { callers, silent } = (await call.agent().get(path)) as CallerList;
+    const list = (await call.agent().get(path)) as CallerList;
     const { suggestPolicies } = await import("../../policies/access/suggestion.ts");
     const { stringify } = await import("yaml");
-    if (silent.length > 0) {
-      const who = silent.join(", ");
-      call.terminal.err(`grapevine: warning: no answer from ${who}; callers may be missing\n`);
-    }
-    await warnOfGaps(call, namespace, { callers, silent });
-    const policies = suggestPolicies(callers);
+    warnOfUnheard(call, list, "callers may be missing");
+    await warnOfGaps(call, namespace, list);
+    const policies = suggestPolicies(list.callers);
     if (policies.length === 0) {
       const remedy = `try \`grapevine access default-deny ${namespace} --dry-run\` and wait for calls`;
       call.terminal.err(`grapevine: no calls to ${namespace} were recorded; ${remedy}\n`);
@@ -45,7 +42,7 @@ export const command: Command = {
 async function warnOfGaps(
   call: Call,
   namespace: string,
-  { callers, silent }: CallerList,
+  { callers, silent, notAsked = [] }: CallerList,
 ): Promise<void> {
   const path = `/v1/report?namespace=${encodeURIComponent(namespace)}`;
   const report = await call
@@ -60,7 +57,8 @@ async function warnOfGaps(
     return;
   }
   const { calls, evidence } = report as Report;
-  const absent = evidence.filter(({ agent, since }) => since === "" && !silent.includes(agent));
+  const named = [...silent, ...notAsked];
+  const absent = evidence.filter(({ agent, since }) => since === "" && !named.includes(agent));
   if (absent.length > 0) {
     const who = listNames(
       absent.map(({ agent }) => agent),

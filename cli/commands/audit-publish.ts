@@ -2,7 +2,7 @@
 import type { Publication } from "../../agent/audit/witnesses.ts";
 import { listNames } from "../../observe/format.ts";
 import type { Command } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warnOfUnheard } from "../output.ts";
 
 export const command: Command = {
   path: ["audit", "publish"],
@@ -17,10 +17,11 @@ export const command: Command = {
     const published = (await call.agent().request("POST", "/v1/audit/heads", {
       timeoutMs: 60_000,
     })) as Publication;
-    const { seq, witnesses, silent } = published;
+    const { seq, witnesses, silent, notAsked } = published;
     if (silent.length > 0) {
       call.terminal.err(`grapevine: warning: not stored by ${listNames(silent)}\n`);
     }
+    warnOfUnheard(call, { notAsked }, "only the others keep the head");
     const keepers = listNames(witnesses) || "no other agent";
     print(call, published, () => `the head at entry ${seq} is kept by ${keepers}\n`);
     return witnesses.length > 0 ? 0 : 1;

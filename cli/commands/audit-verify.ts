@@ -6,7 +6,7 @@ import { GrapevineError } from "../../core/errors.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import { listNames } from "../../observe/format.ts";
 import { type Call, type Command, usageError } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warnOfUnheard } from "../output.ts";
 import { printable } from "../text-table.ts";
 
 /** A full log on a slow disk. */
@@ -40,10 +40,7 @@ export const command: Command = {
       folder === undefined || member === undefined
         ? await get<Verification>(call, "/v1/audit/verification")
         : await verifyCopy(call, folder, member);
-    if (found.silent.length > 0) {
-      const who = listNames(found.silent);
-      call.terminal.err(`grapevine: warning: no answer from ${who}; heads may be missing\n`);
-    }
+    warnOfUnheard(call, found, "heads may be missing");
     print(call, found, () =>
       linesOf(found)
         .map((line) => `${printable(line)}\n`)

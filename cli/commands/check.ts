@@ -1,13 +1,13 @@
 /** `grapevine check`: tests this host's prerequisites and its connections to every other node. */
 import type { NodeStatus } from "../../agent/api/node.ts";
 import type { MemberShape } from "../../agent/api/shapes.ts";
-import type { NodeRow, Nodes } from "../../observe/contract.ts";
+import type { Nodes } from "../../observe/contract.ts";
 import { formatDuration, plural } from "../../observe/format.ts";
 import { checkCapture } from "../capture-check.ts";
 import type { Command } from "../command.ts";
 import { type Dialed, dial } from "../dial.ts";
 import { checkHost, type HostCheck } from "../host-checks.ts";
-import { print } from "../output.ts";
+import { print, warnOfUnheard } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 import { type Cell, formatTable, printable, wrap } from "../text-table.ts";
 
@@ -48,27 +48,27 @@ export const command: Command = {
     );
     const peers = await Promise.all(others.map((member) => checkPeer(member, nodes)));
     const { terminal } = call;
+    warnOfUnheard(call, { notAsked: nodes.notAsked }, "their clocks and views are unknown");
     print(call, { host, peers }, () => formatChecks(host, peers, terminal));
     return host.every(({ ok }) => ok) && peers.every(({ fix }) => fix === "") ? 0 : 1;
   },
 };
 
-async function checkPeer(member: MemberShape, { nodes, views }: Nodes): Promise<PeerCheck> {
+async function checkPeer(
+  member: MemberShape,
+  { nodes, views, notAsked = [] }: Nodes,
+): Promise<PeerCheck> {
   const { name, status: state, bind, link: linkAddress } = member;
   const [control, link] = await Promise.all([dial(bind), dial(linkAddress)]);
   const row = nodes.find((node) => node.name === name);
   const view = views.findIndex(({ agents }) => agents.includes(name));
   const agrees = view < 0 ? null : view === 0;
+  const isSilent = row?.aheadMs == null && !notAsked.includes(name);
   const checked = { name, state, control, link, clockMs: row?.aheadMs ?? null, agrees };
-  return { ...checked, version: member.version, fix: fixOf(control, link, row, agrees) };
+  return { ...checked, version: member.version, fix: fixOf(control, link, isSilent, agrees) };
 }
 
-function fixOf(
-  control: Dialed,
-  link: Dialed,
-  row: NodeRow | undefined,
-  agrees: boolean | null,
-): string {
+function fixOf(control: Dialed, link: Dialed, isSilent: boolean, agrees: boolean | null): string {
   const { why } = control;
   if (why === "refused" && link.why === "refused") {
     return "its host answers, but its agent is not running: start it, or `grapevine forget` it";
@@ -77,7 +77,7 @@ function fixOf(
     return "its host does not answer: check the host and the network";
   if (why !== "") return `open its control port ${control.address} in the firewall`;
   if (link.why !== "") return `open its link port ${link.address} in the firewall`;
-  if (row?.aheadMs == null) return "its ports are open, but its agent does not answer: restart it";
+  if (isSilent) return "its ports are open, but its agent does not answer: restart it";
   return agrees === false
     ? "it disagrees about which nodes are alive: run `grapevine check` there"
     : "";

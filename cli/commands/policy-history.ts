@@ -27,7 +27,7 @@ export const command: Command = {
   ],
   async run(call) {
     const history = await fetchHistory(call);
-    const { versions, missing } = history;
+    const { versions, missing, silent, notAsked } = history;
     const revision = call.values.one("revision");
     if (revision !== undefined) {
       return showVersion(call, history, findVersion(history, "revision", revision));
@@ -41,7 +41,7 @@ export const command: Command = {
       { title: "STATE", cell: ({ state }: Version) => (state === "replaced" ? "" : state) },
       { title: "CHANGE", cell: (version: Version) => summaryOf(version, history), cut: true },
     ];
-    return print(call, { versions, missing }, () =>
+    return print(call, { versions, missing, silent, notAsked }, () =>
       formatTable(versions, columns, call.terminal.style, WIDTH),
     );
   },

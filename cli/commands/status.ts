@@ -1,10 +1,10 @@
 /** `grapevine status`: shows whether the mesh is healthy, and the state of the agent. */
 import type { NodeStatus } from "../../agent/api/node.ts";
 import type { MemberState } from "../../core/types.ts";
-import type { Verdict } from "../../observe/contract.ts";
+import type { Unheard, Verdict } from "../../observe/contract.ts";
 import { type Command, usageError } from "../command.ts";
 import { formatAge } from "../format.ts";
-import { print } from "../output.ts";
+import { print, warnOfUnheard } from "../output.ts";
 import { columns, printable } from "../text-table.ts";
 import { formatVerdict } from "../verdict.ts";
 
@@ -48,8 +48,9 @@ export const command: Command = {
     const status = (await agent.get("/v1/status")) as StatusShape;
     // An agent that has not been restarted since an upgrade may not know the path.
     const asked = agent.get("/v1/mesh/verdict").catch(() => undefined);
-    const mesh = (await asked) as Verdict | undefined;
+    const mesh = (await asked) as (Verdict & { readonly unheard: Unheard }) | undefined;
     const { terminal } = call;
+    warnOfUnheard(call, mesh?.unheard, "the verdict lacks their reports");
     print(call, mesh === undefined ? status : { ...status, mesh }, () => {
       const verdict = mesh === undefined ? "" : `${formatVerdict(mesh, terminal)}\n`;
       const own = rows(status).map((row) => row.map(printable));

@@ -1,7 +1,7 @@
 /** `grapevine top`: shows the services of the mesh and their problems, refreshed continuously. */
 import type { Overview } from "../../observe/contract.ts";
 import type { Command } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warnOfUnheard } from "../output.ts";
 import { SORTS, topScreen } from "../top-screen.ts";
 
 const INTERVAL_MS = 2_000;
@@ -30,6 +30,7 @@ export const command: Command = {
     const ask = async () => (await agent.get("/v1/mesh/overview")) as Overview;
     if (values.has("once") || json || terminal.rows === undefined) {
       const overview = await ask();
+      warnOfUnheard(call, overview.unheard, "their requests are not counted");
       const options = { sort: "trouble", rowsMax: ROWS_MAX } as const;
       return print(call, overview, () => topScreen(overview, terminal, options));
     }

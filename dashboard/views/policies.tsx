@@ -1,11 +1,6 @@
 /** The policies in force: their status and signers, and for one, its rules' traffic and its history. */
-import type {
-  PolicyDetail,
-  PolicyRow,
-  PolicySignature,
-  RuleTraffic,
-} from "../../observe/contract.ts";
-import { plural } from "../../observe/format.ts";
+import type { PolicyDetail, PolicyRow, PolicySignature } from "../../observe/contract.ts";
+import { listNames, plural } from "../../observe/format.ts";
 import { useAnswer } from "../answers.ts";
 import { Copyable, Empty, Panel, Prose, Scroll, SignalCells, State } from "../parts/basics.tsx";
 import { linkTo } from "../place.ts";
@@ -139,13 +134,13 @@ function Detail({ at, policy }: Pick<ViewProps, "at"> & { readonly policy: strin
           <p>{text}</p>
         </aside>
       ))}
-      {value.rules.length > 0 && <Rules rules={value.rules} />}
+      {value.rules.length > 0 && <Rules rules={value.rules} uncounted={value.uncounted} />}
       <History detail={value} />
     </div>
   );
 }
 
-function Rules({ rules }: { readonly rules: readonly RuleTraffic[] }) {
+function Rules({ rules, uncounted }: Pick<PolicyDetail, "rules" | "uncounted">) {
   const isDaily = rules.some(({ today }) => today !== null);
   return (
     <Panel title="Rules" aside={isDaily ? "since midnight, UTC" : "in the last half minute"}>
@@ -179,6 +174,9 @@ function Rules({ rules }: { readonly rules: readonly RuleTraffic[] }) {
           </tbody>
         </table>
       </Scroll>
+      {uncounted.length > 0 && (
+        <p class="note">Requests at {listNames(uncounted)} are not counted.</p>
+      )}
     </Panel>
   );
 }

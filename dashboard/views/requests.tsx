@@ -1,8 +1,15 @@
 /** Individual requests: which ones failed, were retried or were slow, and where each of them went. */
 
 import { useRef, useState } from "preact/hooks";
-import type { Hop, RequestDetail, RequestList, RequestRow } from "../../observe/contract.ts";
+import type {
+  Hop,
+  RequestDetail,
+  RequestList,
+  RequestRow,
+  Unheard,
+} from "../../observe/contract.ts";
 import {
+  describeUnheard,
   formatClock,
   formatDuration,
   plural,
@@ -70,14 +77,13 @@ export function Requests({ id, picked, service, at }: RequestsProps) {
     );
   }
   if (list === undefined) return <p class="waiting">Asking the agents …</p>;
-  const { observed } = list;
   const shown = list.rows.filter((row) => isOfKind(row, kind)).slice(0, ROWS_SHOWN);
   // New ones above it do not take its place.
   const chosen = id || (shown.find((row) => row.id === kept.current) ?? shown[0])?.id;
   kept.current = chosen;
   return (
     <div class="requests">
-      <List {...{ shown, observed, chosen, kind, setKind, service, at }} />
+      <List {...{ shown, list, chosen, kind, setKind, service, at }} />
       {chosen === undefined ? (
         <Panel title="Request">
           <Empty title="No request to show">
@@ -98,7 +104,7 @@ function isOfKind({ failed, attempts }: RequestRow, kind: Kind): boolean {
 
 interface ListProps {
   readonly shown: readonly RequestRow[];
-  readonly observed: RequestList["observed"];
+  readonly list: RequestList;
   readonly chosen: string | undefined;
   readonly kind: Kind;
   readonly setKind: (kind: Kind) => void;
@@ -106,7 +112,8 @@ interface ListProps {
   readonly at: number | undefined;
 }
 
-function List({ shown, observed, chosen, kind, setKind, service, at }: ListProps) {
+function List({ shown, list, chosen, kind, setKind, service, at }: ListProps) {
+  const { observed } = list;
   return (
     <Panel
       title={service === "" ? "Requests" : `Requests to ${shortService(service)}`}
@@ -146,6 +153,7 @@ function List({ shown, observed, chosen, kind, setKind, service, at }: ListProps
             : "No recent request failed, was retried or was slow."}
         </Empty>
       )}
+      <Missing what="Requests" unheard={list} />
       {!observed.includes("*/*") && (
         <p class="note">
           Other agents show{" "}
@@ -156,6 +164,11 @@ function List({ shown, observed, chosen, kind, setKind, service, at }: ListProps
       )}
     </Panel>
   );
+}
+
+function Missing({ what, unheard }: { readonly what: string; readonly unheard: Unheard }) {
+  const who = describeUnheard(unheard);
+  return who === "" ? null : <p class="note">{`${what} may be missing: ${who}.`}</p>;
 }
 
 function linkToRequest(path: string, service: string, at: number | undefined): string {
@@ -170,7 +183,7 @@ interface DetailProps {
 }
 
 function Detail({ id, picked, service, at }: DetailProps) {
-  const { value: detail, problem } = useAnswer<RequestDetail>(
+  const { value: detail, problem } = useAnswer<RequestDetail & Unheard>(
     `/v1/mesh/requests/${id}`,
     undefined,
     true,
@@ -214,6 +227,7 @@ function Detail({ id, picked, service, at }: DetailProps) {
           </p>
         </aside>
       )}
+      <Missing what="Hops" unheard={detail} />
       <Waterfall
         hops={hops}
         chosen={hop}

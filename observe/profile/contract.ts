@@ -2,6 +2,8 @@
  * The profile of a host's traffic, from which `sim capture` writes a mesh file. It has names, counts
  * and times, and no path, header or address.
  */
+
+import type { Unheard } from "../contract.ts";
 import { count, listOf, number, or, row, text } from "../tolerant-reader.ts";
 
 /** Evenly spaced values out of `count`, in ascending order, in whole microseconds. */
@@ -76,7 +78,7 @@ export interface Profile {
 }
 
 /** The answer of GET /v1/mesh/profile. */
-export interface MeshProfile {
+export interface MeshProfile extends Unheard {
   readonly hosts: readonly { readonly name: string; readonly zone: string }[];
   readonly services: readonly {
     readonly key: string;
@@ -86,8 +88,6 @@ export interface MeshProfile {
     readonly hosts: readonly string[];
   }[];
   readonly profiles: readonly (Profile & { readonly agent: string })[];
-  /** Agents that did not answer. */
-  readonly silent: readonly string[];
 }
 
 export const ROWS_MAX = 400;

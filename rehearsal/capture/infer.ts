@@ -106,6 +106,8 @@ class Inference {
     );
     this.#note("Several programs that host an actor type on one host count as one", keys(crowded));
     this.#note("These agents did not answer, so their traffic is missing", profile.silent);
+    // An agent that has not been restarted since an upgrade omits the list.
+    this.#note("These agents were not asked, so their traffic is missing", profile.notAsked ?? []);
     const cut = profile.profiles.filter(({ dropped }) => dropped > 0).map(({ agent }) => agent);
     this.#note("These agents reported only their busiest calls", cut);
     for (const { to, rule } of this.traffic.edges) {

@@ -33,6 +33,7 @@ const POLICY: PolicyDetail = {
       today: null,
     },
   ],
+  uncounted: [],
   versions: [
     { ...SIGNATURE, change: "changed", state: "current", replaces: "a".repeat(32) },
     {
@@ -49,8 +50,13 @@ const POLICY: PolicyDetail = {
 export function serveDashboard(mesh: SimulatedMesh): Promise<AdminListener> {
   const failed = failedRequest([0, 0, 0], [0, 0, 0], Date.now() - 20_000);
   const requests = {
-    list: async () => ({ rows: rowsOf(failed, 10), observed: ["shop/*"] }),
-    detail: async () => detailOf(failed),
+    list: async () => ({
+      rows: rowsOf(failed, 10),
+      observed: ["shop/*"],
+      silent: [],
+      notAsked: [],
+    }),
+    detail: async () => ({ detail: detailOf(failed), silent: [], notAsked: [] }),
   };
   const wall = () => mesh.nowMs;
   const policyPage = { rows: () => [POLICY], detail: async () => POLICY };

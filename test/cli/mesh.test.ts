@@ -32,6 +32,35 @@ describe("status", () => {
   });
 });
 
+describe("a result without the answers of some agents", () => {
+  const unheard = { silent: ["fra-2"], notAsked: ["ams-1", "ams-2"] };
+  const who = "no answer from fra-2; ams-1 and ams-2 were not asked";
+  const partial = {
+    ...routes,
+    "GET /v1/mesh/verdict": { body: { ...mesh.answers().verdict, unheard } },
+    "GET /v1/mesh/overview": { body: { ...mesh.answers().overview(), unheard } },
+    "GET /v1/mesh/callers?namespace=shop": { body: { callers: [], ...unheard } },
+    "GET /v1/audit/verification": { body: unheard },
+    "POST /v1/audit/heads": { body: { witnesses: [], ...unheard } },
+    "GET /v1/policies/history?group=&kind=Secret&namespace=shop&name=key": {
+      body: { versions: [], missing: 1, ...unheard },
+    },
+  };
+
+  it.each([
+    ["status", `${who}; the verdict lacks their reports`],
+    ["top", `${who}; their requests are not counted`],
+    ["access suggest shop", `${who}; callers may be missing`],
+    ["audit verify", `${who}; heads may be missing`],
+    ["audit publish", "ams-1 and ams-2 were not asked"],
+    ["policy history secret/key --namespace shop", `${who}; earlier versions may be missing`],
+  ])("comes with a warning from %s", async (line, warning) => {
+    await using agent = await FakeAgent.start(partial);
+    const { err } = await agent.run([...line.split(" "), "--json"]);
+    expect(err).toContain(`grapevine: warning: ${warning}`);
+  });
+});
+
 describe("top", () => {
   it("lists services with problems first, with the cause", async () => {
     await using agent = await FakeAgent.start(routes);

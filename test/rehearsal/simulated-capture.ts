@@ -31,7 +31,12 @@ export function captureOf(text: string, scenario: ScenarioSpec = { for: "60s" })
     return { ...received, agent: host.name };
   });
   const [first] = hosts.keys();
-  const profile = { ...layoutOf((first as SimAgent).node.view()), profiles, silent: [] };
+  const profile = {
+    ...layoutOf((first as SimAgent).node.view()),
+    profiles,
+    silent: [],
+    notAsked: [],
+  };
   const { policies, spec } = readMeshText(text, "mesh.yaml");
   const captured = capture(profile, inForce(policies, spec.namespace ?? "default"), "key");
   return { ...captured, ...readMeshText(captured.text, "captured.yaml"), profile, real };

@@ -87,7 +87,7 @@ const SUBFOLDER_ORDER: Readonly<Record<string, string>> = {
     "documents < limits network routes < access faults gateways < services < " +
     "egress privacy requirements review",
   agent:
-    "actors registrations < config < client policies telemetry < identity < listeners < " +
+    "actors queries registrations < config < client policies telemetry < identity < listeners < " +
     "names threads < capture < kubernetes < observe < audit < api < daemon < embedded",
 };
 

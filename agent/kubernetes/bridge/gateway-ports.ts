@@ -4,21 +4,17 @@ import type { PolicyDocument } from "../../../core/policy.ts";
 import { permits } from "../../../core/trust/certificate.ts";
 import { isRecord } from "../../../core/trust/fields.ts";
 import type { NodeId } from "../../../core/types.ts";
-import type { MemberView } from "../../../core/view.ts";
 import type { GatewayHosts } from "../../../policies/gateways/gateway-status.ts";
 import { GATEWAYS_QUESTION, type GatewayReport, versionOf } from "../../listeners/gateways.ts";
 import type { GatewayAgent } from "../../policies/administration.ts";
+import type { Queries } from "../../queries/queries.ts";
 
 /** Agents limit the questions that they answer, and a person's come first. */
 const ASKED_AGAIN_MS = 250;
 
 export interface GatewayAsker {
   readonly gatewayAgents: () => readonly GatewayAgent[];
-  readonly memberOf: (id: NodeId) => MemberView | undefined;
-  readonly ask: (
-    member: MemberView,
-    question: object,
-  ) => Promise<{ readonly reply: Uint8Array | undefined; readonly isUnknown: boolean }>;
+  readonly queries: Queries;
 }
 
 export class GatewayPorts {
@@ -34,15 +30,20 @@ export class GatewayPorts {
   async refresh(): Promise<void> {
     if (performance.now() < this.#askedAt + ASKED_AGAIN_MS) return;
     this.#askedAt = performance.now();
-    const { ask, memberOf } = this.#asker;
-    const asking = this.#serving().map(async ({ id }) => {
-      const member = memberOf(id);
-      const { reply, isUnknown } =
-        (member && (await ask(member, { kind: GATEWAYS_QUESTION }))) ?? {};
-      const report = isUnknown ? "old" : reply && readReport(decode(reply));
-      return [id, report ?? this.#reports.get(id)] as const;
+    const { queries } = this.#asker;
+    const serving = this.#serving();
+    const { members } = queries.view();
+    const reports = new Map(serving.map(({ id }) => [id, this.#reports.get(id)]));
+    await queries.askAll({
+      peers: serving.flatMap(({ id }) => members.get(id) ?? []),
+      ask: async (peer) => {
+        const { reply, isUnknown } = await queries.ask(peer, { kind: GATEWAYS_QUESTION });
+        const report = isUnknown ? "old" : reply && readReport(decode(reply));
+        if (report !== undefined) reports.set(peer.id, report);
+        return report;
+      },
     });
-    this.#reports = new Map(await Promise.all(asking));
+    this.#reports = reports;
   }
 
   /** An address that a Gateway names is typically on one node, so only a failure of all counts. */
@@ -55,7 +56,7 @@ export class GatewayPorts {
         (each) => each.gateway === `${namespace}/${name}`,
       );
       const isCurrent = report?.followed.includes(versionOf(gateway)) === true;
-      return { agent: this.#asker.memberOf(id)?.name ?? id, failures, isCurrent };
+      return { agent: this.#asker.queries.view().members.get(id)?.name ?? id, failures, isCurrent };
     });
     const isEverywhere = (address: string) =>
       agents.every(({ failures }) => failures.some((each) => each.address === address));

@@ -85,9 +85,14 @@ const OVERSIGHT = {
 };
 
 const SEARCHES: Pick<LocalNode, "requests" | "callers" | "profiles"> = {
-  requests: { list: async () => ({ rows: [], observed: [] }), detail: async () => undefined },
-  callers: { list: async () => ({ callers: [], silent: [] }) },
-  profiles: { collect: async () => ({ hosts: [], services: [], profiles: [], silent: [] }) },
+  requests: {
+    list: async () => ({ rows: [], observed: [], silent: [], notAsked: [] }),
+    detail: async () => ({ detail: undefined, silent: [], notAsked: [] }),
+  },
+  callers: { list: async () => ({ callers: [], silent: [], notAsked: [] }) },
+  profiles: {
+    collect: async () => ({ hosts: [], services: [], profiles: [], silent: [], notAsked: [] }),
+  },
 };
 
 const SINK = { write: () => undefined, flush: async () => undefined };

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { Attendance } from "../../../agent/audit/attendance.ts";
 import { DAY_MS, Usage } from "../../../agent/audit/usage.ts";
 import { UsageSearch } from "../../../agent/audit/usage-search.ts";
-import type { Asker } from "../../../agent/observe/ask.ts";
+import { Queries, type QueriesOptions } from "../../../agent/queries/queries.ts";
 import type { MemberView } from "../../../core/view.ts";
 import { idOf } from "../../core/trust/authorities.ts";
 import { temporaryFolder } from "./folder.ts";
@@ -20,8 +20,9 @@ async function problemsOn(day: number, days: number, counted: readonly number[])
     new Usage({ folder, wall: () => at * DAY_MS, fingerprintOf: () => "" });
   for (const each of counted) await usageOn(each).save();
   const view = () => ({ self: SELF.id, members: new Map([[SELF.id, SELF]]) });
-  const asker = { clock: { wall: () => day * DAY_MS }, view } as unknown as Asker;
-  const search = new UsageSearch(asker, usageOn(day), new Attendance(folder));
+  const clock = { now: () => 0, wall: () => day * DAY_MS };
+  const queries = new Queries({ clock, view } as unknown as QueriesOptions);
+  const search = new UsageSearch(queries, usageOn(day), new Attendance(folder));
   const agents = await search.gather({ days, namespace: "" });
   return agents.map(({ totals, gap }) => (typeof totals === "string" ? totals : gap));
 }

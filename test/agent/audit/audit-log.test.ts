@@ -37,7 +37,7 @@ function setUp(options: Partial<AuditLogOptions> = {}) {
   const lines = () => readFileSync(file, "utf8").trimEnd().split("\n");
   const verify = (head?: Link, at = state.nowMs) => {
     const heads = head === undefined ? [] : [{ ...head, at, witnesses: ["b"] }];
-    return verifyLog(folder, { heads, silent: [] }, state.nowMs, options.retention);
+    return verifyLog(folder, { heads, silent: [], notAsked: [] }, state.nowMs, options.retention);
   };
   return { root, folder, file, state, open, lines, verify };
 }

@@ -1,5 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { MeshWatch, type WatchSources } from "../../../agent/observe/mesh-watch.ts";
+import { Queries, type QueriesOptions } from "../../../agent/queries/queries.ts";
+import { GrapevineError } from "../../../core/errors.ts";
 import type { Clock } from "../../../core/seams.ts";
 import type { InstanceView, MemberView } from "../../../core/view.ts";
 import { FOUND_DETAIL } from "../../../observe/changes.ts";
@@ -17,11 +19,12 @@ interface Mesh {
   readonly members: readonly MemberView[];
   readonly instances?: readonly InstanceView[];
   readonly revoked?: string;
+  readonly unreachable?: string;
   readonly events?: readonly ReportedEvent[];
 }
 
 /** What agent a answers. Every other agent that it asks has the same doubts and events. */
-function answersOf({ members, instances = [], revoked, events = [] }: Mesh) {
+function answersOf({ members, instances = [], revoked, unreachable, events = [] }: Mesh) {
   const doubts = members.flatMap(({ name, state }): Doubt[] =>
     state === "alive" ? [] : [{ name, state }],
   );
@@ -41,10 +44,15 @@ function answersOf({ members, instances = [], revoked, events = [] }: Mesh) {
   };
   const history = new History();
   history.advance(NOW_MS);
-  const sources: WatchSources = {
+  const options: QueriesOptions = {
     clock: clock as unknown as Clock,
     view: () => meshView({ members, instances }),
-    call: (peer, _address, payload, _deadlineMs, done) => other.onQuestion(peer, payload, done),
+    call: (peer, _address, payload, _deadlineMs, done) =>
+      peer === unreachable
+        ? done(new GrapevineError("overloaded", "busy"), undefined)
+        : other.onQuestion(peer, payload, done),
+  };
+  const sources: Omit<WatchSources, "queries"> = {
     history,
     roster: new Roster(),
     condition: () => condition,
@@ -55,10 +63,10 @@ function answersOf({ members, instances = [], revoked, events = [] }: Mesh) {
     policyChanges: () => [],
     violations: () => [],
     policiesOf: () => [],
-    answerOther: () => undefined,
   };
-  const other: MeshWatch = new MeshWatch(sources);
-  return new MeshWatch(sources).answers();
+  const other = new Queries(options);
+  new MeshWatch({ ...sources, queries: other });
+  return new MeshWatch({ ...sources, queries: new Queries(options) }).answers();
 }
 
 function event(type: string, subject: string, changes: Partial<ReportedEvent>): ReportedEvent {
@@ -129,4 +137,14 @@ it("dates a failing check that the agent found at its start, but lists no change
   const answers = await answersOf({ members: [a], instances, events: [found] });
   expect(answers.verdict.findings).toMatchObject([{ rule: "failing_check", since: found.at }]);
   expect(answers.changes()).toEqual([]);
+});
+
+it("names the live agents whose reports are missing among 300", async () => {
+  const peers = Array.from({ length: 300 }, (_, at) => memberView(`peer-${100 + at}`));
+  const members = [a, ...peers, memberView("gone", { state: "dead" })];
+  const answers = await answersOf({ members, unreachable: nodeId("peer-107") });
+  expect(answers.unheard()).toEqual({
+    silent: ["peer-107"],
+    notAsked: peers.slice(256).map(({ name }) => name),
+  });
 });

@@ -1,9 +1,8 @@
 import { describe, expect, it } from "vitest";
-import type { Asker } from "../../../agent/observe/ask.ts";
 import { TraceSpread } from "../../../agent/observe/trace-spread.ts";
-import { GrapevineError } from "../../../core/errors.ts";
+import { Queries } from "../../../agent/queries/queries.ts";
 import { Records } from "../../../core/records.ts";
-import { decodeQuestion } from "../../../observe/report.ts";
+import { encodeQuestion } from "../../../observe/report.ts";
 import { failedRequest } from "../../observe/sightings.ts";
 import { VirtualClock } from "../../support/virtual-clock.ts";
 import { memberView, meshView, nodeId } from "../views.ts";
@@ -14,7 +13,7 @@ const NAMES = ["fra-1", "fra-2", "ams-1"];
 function setUp() {
   const clock = new VirtualClock();
   const exported: string[] = [];
-  const spreads = new Map<string, TraceSpread>();
+  const agents = new Map<string, Queries>();
   const members = NAMES.map((name) => memberView(name));
   for (const [at, name] of NAMES.entries()) {
     const records = new Records();
@@ -27,19 +26,19 @@ function setUp() {
       members: members.map((member, index) => ({ ...member, self: index === at })),
       instances: [],
     });
-    const call: Asker["call"] = (peer, _address, payload, _deadlineMs, done) => {
-      const answer = spreads.get(peer)?.answer(decodeQuestion(payload) ?? {});
-      if (answer === undefined) done(new GrapevineError("unsupported", "unknown"), undefined);
-      else done(undefined, answer);
-    };
-    const asker: Asker = { clock, view: () => view, call };
-    const spread = new TraceSpread(asker, records, ({ record }) => {
+    const queries = new Queries({
+      clock,
+      view: () => view,
+      call: (peer, _address, payload, _deadlineMs, done) =>
+        agents.get(peer)?.onQuestion(view.self, payload, done),
+    });
+    const spread = new TraceSpread(queries, records, ({ record }) => {
       exported.push(`${name} ${record.service}`);
     });
-    spreads.set(nodeId(name), spread);
+    agents.set(nodeId(name), queries);
     if (at === 0) spread.begin({ record: records.last(1)[0] as never, from: "", isNotable: true });
   }
-  return { clock, exported, spreads };
+  return { clock, exported, agents };
 }
 
 describe("a failed request that is not sampled", () => {
@@ -50,11 +49,15 @@ describe("a failed request that is not sampled", () => {
   });
 
   it("is not exported in response to malformed queries", () => {
-    const { exported, spreads } = setUp();
-    const spread = spreads.get(nodeId("fra-2"));
-    expect(spread?.answer({ kind: "export", traces: "all" })).toBeUndefined();
-    expect(spread?.answer({ kind: "report" })).toBeUndefined();
-    spread?.answer({ kind: "export", traces: [7, "", "*"] });
+    const { exported, agents } = setUp();
+    const errors: unknown[] = [];
+    for (const traces of ["all", [7, "", "*"]]) {
+      const question = encodeQuestion({ kind: "export", traces });
+      agents.get(nodeId("fra-2"))?.onQuestion(nodeId("fra-1"), question, (error) => {
+        errors.push(error?.short);
+      });
+    }
+    expect(errors).toEqual(["unsupported", undefined]);
     expect(exported).toEqual([]);
   });
 });
