@@ -1,6 +1,6 @@
 /** The checks of `grapevine check` on this host: each reports what it found and how to fix it. */
 import { lookup } from "node:dns/promises";
-import type { NodeStatus } from "../agent/api/node.ts";
+import type { NodeStatus } from "../agent/api/status.ts";
 import { MESH_DOMAIN } from "../core/names.ts";
 import type { NodeRow } from "../observe/contract.ts";
 import { formatDuration, plural } from "../observe/format.ts";

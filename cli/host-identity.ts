@@ -1,6 +1,6 @@
 /** The `identity` commands work through the host's agent if it runs, and on its data directory otherwise. */
 import { resolve } from "node:path";
-import type { NodeStatus } from "../agent/api/node.ts";
+import type { NodeStatus } from "../agent/api/status.ts";
 import { defaultDataDir, hostFacts } from "../agent/config/paths.ts";
 import { GrapevineError } from "../core/errors.ts";
 import type { Call, Flag } from "./command.ts";

@@ -1,27 +1,36 @@
 /** Forwards: local ports that lead to one service, for programs that do not support a proxy. */
+
 import { parseServiceName, serviceKey } from "../../core/names.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { parseHostPort } from "../../transport/addresses.ts";
+import type { Forwards } from "../listeners/forwards.ts";
 import type { Forward } from "../listeners/service-listener.ts";
 import type { Fields } from "../registrations/fields.ts";
 import { notALabel } from "../registrations/schema.ts";
+import type { ForwardShape } from "./contract.ts";
 import { invalidBody } from "./problem.ts";
-import type { ApiCall, Reply, Route } from "./route.ts";
-import { readBodyFields, throwProblems } from "./route.ts";
+import {
+  type ApiCall,
+  Created,
+  type Route,
+  readBodyFields,
+  route,
+  throwProblems,
+} from "./route.ts";
 
-const PATH = "/v1/forwards";
+type ForwardTable = Pick<Forwards, "list" | "add" | "remove">;
 
-export const FORWARD_ROUTES: readonly Route[] = [
-  { method: "GET", path: PATH, query: [], handle: show },
-  { method: "PUT", path: PATH, query: [], handle: add },
-  { method: "DELETE", path: PATH, query: ["service", "listen"], handle: remove },
-];
-
-function show({ node }: ApiCall): Reply {
-  return { status: 200, body: node.forwards().map(forwardShape) };
+export function forwardRoutes(forwards: ForwardTable): Route[] {
+  return [
+    route("GET /v1/forwards", () => forwards.list().map(forwardShape)),
+    route("PUT /v1/forwards", (call) => add(forwards, call)),
+    route("DELETE /v1/forwards", (call) => remove(forwards, call), {
+      query: ["service", "listen"],
+    }),
+  ];
 }
 
-async function add({ node, body }: ApiCall): Promise<Reply> {
+async function add(forwards: ForwardTable, { body }: ApiCall) {
   const fields = readBodyFields(body, ["service", "listen", "port"], false);
   const service = readService(fields);
   const listen = readListen(fields);
@@ -29,23 +38,23 @@ async function add({ node, body }: ApiCall): Promise<Reply> {
   const port = fields.integer("port", 1, 65_535);
   throwProblems(fields);
   if (service === undefined || listen === undefined) throw invalidBody(fields.problems);
-  const { created, forward } = await node.addForward({ service, listen, port });
-  return { status: created ? 201 : 200, body: forwardShape(forward) };
+  const { created, forward } = await forwards.add({ service, listen, port });
+  return created ? new Created(forwardShape(forward)) : forwardShape(forward);
 }
 
 /** Accepts a body or query parameters: some clients send no body with DELETE. */
-async function remove({ node, body, query }: ApiCall): Promise<Reply> {
+async function remove(forwards: ForwardTable, { body, query }: ApiCall) {
   const given = body ?? { service: query.text("service"), listen: query.text("listen") };
   const fields = readBodyFields(given, ["service", "listen"], false);
   const service = readService(fields);
   const listen = readListen(fields);
   throwProblems(fields);
   if (service === undefined) throw invalidBody(fields.problems);
-  const removed = await node.removeForward(service, listen);
-  return { status: 200, body: removed.map(forwardShape) };
+  const removed = await forwards.remove(service, listen);
+  return removed.map(forwardShape);
 }
 
-function forwardShape({ service, listen, port, problem }: Forward): Record<string, unknown> {
+function forwardShape({ service, listen, port, problem }: Forward): ForwardShape {
   return { service, listen, port: port ?? null, ...(problem !== undefined && { problem }) };
 }
 

@@ -1,61 +1,61 @@
 /** Routes of the local API for policies. */
-import { kubernetesTarget } from "../../core/dns/kubernetes-names.ts";
+
+import { type KubernetesNames, kubernetesTarget } from "../../core/dns/kubernetes-names.ts";
 import { isMeshHost, meshHostOf } from "../../core/names.ts";
 import type { PolicyObject } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
-import type { PolicyChange } from "../policies/administration.ts";
+import type { MeshView } from "../../core/view.ts";
+import type { PolicyPage } from "../observe/policy-page.ts";
+import type { PolicyVersions } from "../observe/policy-versions.ts";
+import type { PolicyAdministration, PolicyChange } from "../policies/administration.ts";
 import { titleOf } from "../policies/submitted.ts";
-import type { LocalNode } from "./node.ts";
 import { ApiError, invalidBody } from "./problem.ts";
-import type { ApiCall, Reply, Route } from "./route.ts";
-import { readBodyFields, throwProblems } from "./route.ts";
+import { type ApiCall, type Route, readBodyFields, route, throwProblems } from "./route.ts";
 
-const PATH = "/v1/policies";
 /** A folder of policies can be applied at once. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 const OBJECTS_MAX = 8_192;
-const KEY = ["group", "kind", "namespace", "name"] as const;
+const NAME = ["kind", "namespace", "name"];
+const KEY = ["group", ...NAME];
 
-export const POLICY_ROUTES: readonly Route[] = [
-  { method: "GET", path: PATH, query: ["kind", "namespace", "name"], handle: list },
-  {
-    method: "POST",
-    path: `${PATH}/replay`,
-    query: ["namespace"],
-    bodyBytesMax: BODY_BYTES_MAX,
-    isUnaudited: true,
-    handle: replay,
-  },
-  { method: "POST", path: "/v1/explain", query: [], isUnaudited: true, handle: explain },
-  { method: "GET", path: `${PATH}/versions`, query: KEY, handle: versions },
-  { method: "GET", path: `${PATH}/history`, query: KEY, handle: history },
-  {
-    method: "GET",
-    path: "/v1/mesh/policies",
-    query: [],
-    handle: ({ node }) => ({ status: 200, body: node.policyPage.rows() }),
-  },
-  { method: "GET", path: "/v1/mesh/policy", query: ["kind", "namespace", "name"], handle: detail },
-  { method: "GET", path: `${PATH}/signing`, query: [], handle: signing },
-  {
-    method: "PUT",
-    path: PATH,
-    query: ["namespace"],
-    bodyBytesMax: BODY_BYTES_MAX,
-    handle: apply,
-  },
-  {
-    method: "DELETE",
-    path: PATH,
-    query: ["namespace"],
-    bodyBytesMax: BODY_BYTES_MAX,
-    handle: remove,
-  },
-];
+interface Sources {
+  readonly policies: PolicyAdministration;
+  readonly versions: PolicyVersions;
+  readonly view: () => MeshView;
+  /** Set if callers here may write names as in Kubernetes. */
+  readonly kubernetesNames: KubernetesNames | undefined;
+}
 
-function list({ node, query }: ApiCall): Reply {
-  const [kind, namespace, name] = ["kind", "namespace", "name"].map((key) => query.text(key));
-  const shown = node.policies.list().filter((object) => {
+export function policyRoutes(sources: Sources): Route[] {
+  const { policies } = sources;
+  const change = { query: ["namespace"], bodyBytesMax: BODY_BYTES_MAX };
+  return [
+    route("GET /v1/policies", (call) => list(policies, call), { query: NAME }),
+    route("PUT /v1/policies", (call) => apply(policies, call), change),
+    route("DELETE /v1/policies", (call) => remove(policies, call), change),
+    route("POST /v1/policies/replay", (call) => replay(policies, call), {
+      ...change,
+      isUnaudited: true,
+    }),
+    route("POST /v1/explain", (call) => explain(sources, call), { isUnaudited: true }),
+    route("GET /v1/policies/versions", (call) => versions(policies, call), { query: KEY }),
+    route("GET /v1/policies/history", (call) => history(sources, call), { query: KEY }),
+    route("GET /v1/policies/signing", () => policies.signing()),
+  ];
+}
+
+type Page = Pick<PolicyPage, "rows" | "detail">;
+
+export function policyPageRoutes(page: Page): Route[] {
+  return [
+    route("GET /v1/mesh/policies", () => page.rows()),
+    route("GET /v1/mesh/policy", (call) => detail(page, call), { query: NAME }),
+  ];
+}
+
+function list(policies: PolicyAdministration, { query }: ApiCall) {
+  const [kind, namespace, name] = NAME.map((key) => query.text(key));
+  const shown = policies.list().filter((object) => {
     const metadata = object["metadata"] as Readonly<Record<string, string>>;
     return (
       (kind === undefined || object["kind"] === kind) &&
@@ -63,26 +63,26 @@ function list({ node, query }: ApiCall): Reply {
       (name === undefined || metadata["name"] === name)
     );
   });
-  return { status: 200, body: shown };
+  return shown as PolicyObject[];
 }
 
-function versions({ node, query }: ApiCall): Reply {
+function versions(policies: PolicyAdministration, { query }: ApiCall) {
   const [group = "", kind = "", namespace = "", name = ""] = KEY.map((key) => query.text(key));
-  const signed = node.policies.versions({ group, kind, namespace, name });
-  return { status: 200, body: signed.map((bytes) => Buffer.from(bytes).toString("base64")) };
+  const signed = policies.versions({ group, kind, namespace, name });
+  return signed.map((bytes) => Buffer.from(bytes).toString("base64"));
 }
 
-async function history({ node, query }: ApiCall): Promise<Reply> {
+async function history(sources: Sources, { query }: ApiCall) {
   const [group = "", kind = "", namespace = "", name = ""] = KEY.map((key) => query.text(key));
-  const found = await node.policyVersions.of({ group, kind, namespace, name });
-  if (found.versions.length > 0) return { status: 200, body: found };
+  const found = await sources.versions.of({ group, kind, namespace, name });
+  if (found.versions.length > 0) return found;
   throw unknownPolicy(titleOf({ kind, namespace, name }));
 }
 
-async function detail({ node, query }: ApiCall): Promise<Reply> {
+async function detail(page: Page, { query }: ApiCall) {
   const [, kind = "", namespace = "", name = ""] = KEY.map((key) => query.text(key));
-  const found = await node.policyPage.detail({ kind, namespace, name });
-  if (found !== undefined) return { status: 200, body: found };
+  const found = await page.detail({ kind, namespace, name });
+  if (found !== undefined) return found;
   throw unknownPolicy(titleOf({ kind, namespace, name }));
 }
 
@@ -91,11 +91,7 @@ function unknownPolicy(title: string): ApiError {
   return new ApiError("not_found", `${title.slice(0, 400)} does not exist`, { remedy });
 }
 
-function signing({ node }: ApiCall): Reply {
-  return { status: 200, body: node.policies.signing() };
-}
-
-async function apply({ node, query, body }: ApiCall): Promise<Reply> {
+async function apply(policies: PolicyAdministration, { query, body }: ApiCall) {
   const fields = readBodyFields(body, ["objects", "signed"], false);
   const objects = fields.list("objects", 0, Number.MAX_SAFE_INTEGER);
   const signed = fields.list("signed", 0, Number.MAX_SAFE_INTEGER);
@@ -109,23 +105,23 @@ async function apply({ node, query, body }: ApiCall): Promise<Reply> {
   const bytes = signed?.map((text) => new Uint8Array(Buffer.from(String(text), "base64")));
   const changes =
     bytes === undefined
-      ? await node.policies.apply(objects ?? [], query.text("namespace"))
-      : await node.policies.accept(bytes);
-  return await spread(node, changes);
+      ? await policies.apply(objects ?? [], query.text("namespace"))
+      : await policies.accept(bytes);
+  return await spread(policies, changes);
 }
 
-async function spread(node: LocalNode, changes: readonly PolicyChange[]): Promise<Reply> {
-  return { status: 200, body: { changes, unconfirmed: await node.policies.whenSpread() } };
+async function spread(policies: PolicyAdministration, changes: readonly PolicyChange[]) {
+  return { changes, unconfirmed: await policies.whenSpread() };
 }
 
-function replay({ node, query, body }: ApiCall): Reply {
+function replay(policies: PolicyAdministration, { query, body }: ApiCall) {
   const fields = readBodyFields(body, ["objects"], false);
   const objects = fields.list("objects", 0, OBJECTS_MAX) ?? [];
   throwProblems(fields);
-  return { status: 200, body: node.policies.replay(objects, query.text("namespace")) };
+  return policies.replay(objects, query.text("namespace"));
 }
 
-function explain({ node, body }: ApiCall): Reply {
+function explain(sources: Sources, { body }: ApiCall) {
   const fields = readBodyFields(body, ["host", "path", "method", "headers", "from"], false);
   const host = fields.text("host", 300);
   if (!fields.has("host")) fields.problem("host", "is missing: a service such as web.shop.mesh");
@@ -137,33 +133,30 @@ function explain({ node, body }: ApiCall): Reply {
   if (!isPairs) fields.problem("headers", "must be an object with string values");
   throwProblems(fields);
   const headers = given as Readonly<Record<string, string>>;
-  const request = { host: asMeshHost(host ?? "", from, node), path, method, headers };
-  return {
-    status: 200,
-    body: node.policies.preview(from === undefined ? request : { ...request, from }),
-  };
+  const request = { host: asMeshHost(host ?? "", from, sources), path, method, headers };
+  return sources.policies.preview(from === undefined ? request : { ...request, from });
 }
 
-function asMeshHost(authority: string, from: string | undefined, node: ApiCall["node"]): string {
-  const { kubernetesNames: names } = node;
+function asMeshHost(authority: string, from: string | undefined, sources: Sources): string {
+  const { kubernetesNames: names } = sources;
   const [, host = "", port = ""] = /^(.*?)(:\d+)?$/s.exec(authority) ?? [];
   if (names === undefined || isMeshHost(host)) return authority;
   const target = kubernetesTarget(
     host,
     { ...names, namespace: from ?? names.namespace },
-    node.view(),
+    sources.view(),
   );
   return target === undefined ? authority : meshHostOf(target) + port;
 }
 
-async function remove({ node, query, body }: ApiCall): Promise<Reply> {
+async function remove(policies: PolicyAdministration, { query, body }: ApiCall) {
   const fields = readBodyFields(body, ["objects"], false);
   const objects = fields.list("objects", 0, OBJECTS_MAX) ?? [];
   throwProblems(fields);
   if (!objects.every(isNamed)) {
     throw invalidBody([{ path: "objects", message: "need apiVersion, kind and metadata.name" }]);
   }
-  return await spread(node, await node.policies.delete(objects, query.text("namespace")));
+  return await spread(policies, await policies.delete(objects, query.text("namespace")));
 }
 
 function isNamed(object: unknown): object is PolicyObject {

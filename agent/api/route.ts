@@ -4,12 +4,11 @@ import type { ServiceKey } from "../../core/types.ts";
 import type { Problem } from "../registrations/fields.ts";
 import { Fields } from "../registrations/fields.ts";
 import { notALabel } from "../registrations/schema.ts";
-import type { LocalNode } from "./node.ts";
+import type { Method, Responses, RouteName } from "./contract.ts";
 import { ApiError, invalidBody } from "./problem.ts";
 import type { QueryParameters } from "./query.ts";
 
 export interface ApiCall {
-  readonly node: LocalNode;
   /** The decoded values of "*" in the path, in order. */
   readonly params: readonly string[];
   readonly query: QueryParameters;
@@ -22,11 +21,9 @@ export interface Reply {
   readonly body: unknown;
 }
 
-export interface Route {
-  readonly method: "GET" | "PUT" | "POST" | "DELETE";
-  /** "*" matches one segment. */
-  readonly path: string;
-  readonly query: readonly string[];
+export interface RouteOptions {
+  /** The query parameters that it takes. */
+  readonly query?: readonly string[];
   /** Default 64 KiB. */
   readonly bodyBytesMax?: number;
   /** Served while the agent is still starting; other requests wait until it knows the mesh. */
@@ -35,7 +32,38 @@ export interface Route {
   readonly isPrivate?: boolean;
   /** It is no GET, but the audit log omits it: it changes nothing, or has entries of its own. */
   readonly isUnaudited?: boolean;
-  readonly handle: (call: ApiCall) => Promise<Reply> | Reply;
+}
+
+export interface Route extends RouteOptions {
+  readonly method: Method;
+  /** "*" matches one segment. */
+  readonly path: string;
+  readonly query: readonly string[];
+  readonly handle: (call: ApiCall) => Promise<Reply>;
+}
+
+/** A response with status 201. */
+export class Created<Body> {
+  readonly body: Body;
+
+  constructor(body: Body) {
+    this.body = body;
+  }
+}
+
+export type Answer<Name extends RouteName> = Responses[Name] | Created<Responses[Name]>;
+
+export function route<Name extends RouteName>(
+  name: Name,
+  answer: (call: ApiCall) => Answer<Name> | Promise<Answer<Name>>,
+  options: RouteOptions = {},
+): Route {
+  const [method, path] = name.split(" ") as [Method, string];
+  const handle = async (call: ApiCall) => {
+    const body = await answer(call);
+    return body instanceof Created ? { status: 201, body: body.body } : { status: 200, body };
+  };
+  return { query: [], ...options, method, path, handle };
 }
 
 /** Reads the service from the path; throws `invalid_argument`. */

@@ -11,17 +11,17 @@ import type { Logger } from "pino";
 import { GrapevineError } from "../../core/errors.ts";
 import { readBeforeIdleClose } from "../../transport/http/idle-close.ts";
 import { ACTORS_PATH } from "../actors/actor-socket.ts";
+import type { RecordEntry } from "../audit/entry.ts";
 import type { ActorSessions } from "./actor-sessions.ts";
 import { handleAudited } from "./audited.ts";
 import { readJson } from "./json-body.ts";
-import type { LocalNode } from "./node.ts";
+import { matchRoute } from "./match-route.ts";
 import { ApiError, problemDocument } from "./problem.ts";
 import { QueryParameters } from "./query.ts";
-import type { Reply } from "./route.ts";
-import { matchRoute } from "./routes.ts";
+import type { Reply, Route } from "./route.ts";
 import type { SocketFile } from "./socket-file.ts";
 import { listenOnSocketFile } from "./socket-file.ts";
-import { Streams } from "./streams.ts";
+import { type StreamSources, Streams } from "./streams.ts";
 
 const CONNECTIONS_MAX = 1_024;
 const HEAD_BYTES_MAX = 16 * 1024;
@@ -30,12 +30,14 @@ const REQUEST_TIMEOUT_MS = 30_000;
 /** For responses in progress when the API stops. */
 const CLOSE_TIMEOUT_MS = 2_000;
 
-export interface LocalApiOptions {
+export interface LocalApiOptions extends StreamSources {
   readonly socketPath: string;
   /** Group that may also open the socket; its mode is then 0660 instead of 0600. */
   readonly socketGroup?: string | undefined;
-  readonly node: LocalNode;
-  readonly log: Logger;
+  readonly routes: readonly Route[];
+  readonly recordAudit: RecordEntry;
+  /** Resolves once the threads that serve requests know what this one knows, and the reverse. */
+  readonly settled: () => Promise<void>;
   /** Serves programs that call and host actors; if undefined, they are refused. */
   readonly actors?: ActorSessions;
   /** Requests for data that the agent gets from the mesh wait until this resolves. */
@@ -59,6 +61,7 @@ export function createLocalApi(options: LocalApiOptions): LocalApi {
 
 class LocalApiServer implements LocalApi {
   readonly #options: LocalApiOptions;
+  readonly #logger: Logger;
   readonly #server: Server;
   readonly #streams: Streams;
   #file: SocketFile | undefined;
@@ -68,7 +71,8 @@ class LocalApiServer implements LocalApi {
 
   constructor(options: LocalApiOptions) {
     this.#options = options;
-    this.#streams = new Streams(options.node, options.bufferedBytesMax);
+    this.#logger = options.log.component("api");
+    this.#streams = new Streams(options, options.bufferedBytesMax);
     this.#server = createServer({
       maxHeaderSize: HEAD_BYTES_MAX,
       requestTimeout: REQUEST_TIMEOUT_MS,
@@ -91,9 +95,7 @@ class LocalApiServer implements LocalApi {
   async start(): Promise<void> {
     const { socketPath: path, socketGroup: group } = this.#options;
     this.#file = await listenOnSocketFile(this.#server, { path, group });
-    this.#server.on("error", (error) =>
-      this.#options.log.error({ err: error }, "local API failed"),
-    );
+    this.#server.on("error", (error) => this.#logger.error({ err: error }, "local API failed"));
   }
 
   async close(): Promise<void> {
@@ -139,16 +141,16 @@ class LocalApiServer implements LocalApi {
         headers: { upgrade: "websocket", connection: "upgrade" },
       });
     }
-    const { route, params } = matchRoute(request.method ?? "", url.pathname);
+    const { routes, settled, recordAudit } = this.#options;
+    const { route, params } = matchRoute(routes, request.method ?? "", url.pathname);
     if (route.isImmediate !== true) await this.#options.opened;
     const query = new QueryParameters(url.searchParams, route.query);
     const body = route.method === "GET" ? undefined : await readJson(request, route.bodyBytesMax);
-    const { node } = this.#options;
     // Requests that are over have their records.
-    if (route.method === "GET") await node.settled();
-    const reply = await handleAudited(route, { node, params, query, body });
+    if (route.method === "GET") await settled();
+    const reply = await handleAudited(route, { params, query, body }, recordAudit);
     // Changes that are acknowledged affect the next request.
-    if (route.method !== "GET") await node.settled();
+    if (route.method !== "GET") await settled();
     return reply;
   }
 
@@ -173,10 +175,10 @@ class LocalApiServer implements LocalApi {
 
   #problemOf(error: unknown, request: IncomingMessage) {
     const document = problemDocument(error);
-    const { log } = this.#options;
     const where = { method: request.method, path: request.url };
-    if (!(error instanceof GrapevineError)) log.error({ err: error, ...where }, "request failed");
-    else log.debug({ ...where, code: document.code }, document.detail);
+    if (!(error instanceof GrapevineError))
+      this.#logger.error({ err: error, ...where }, "request failed");
+    else this.#logger.debug({ ...where, code: document.code }, document.detail);
     return document;
   }
 }

@@ -5,13 +5,14 @@
 
 import { actorTypeOf } from "../../core/actors/definition.ts";
 import type { BreakerState } from "../../core/router/policy.ts";
-import type { Millis } from "../../core/types.ts";
-import type { InstanceView, MemberView, ServiceView } from "../../core/view.ts";
+import type { Clock } from "../../core/seams.ts";
+import type { Millis, NodeId, ServiceKey } from "../../core/types.ts";
+import type { InstanceView, MemberView, MeshView, ServiceView } from "../../core/view.ts";
 import { portsOf, protocolAt } from "../../core/view.ts";
 import { Standings } from "../../observe/standing.ts";
 import { describeTarget } from "../registrations/registration.ts";
+import type { Registrations } from "../registrations/registrations.ts";
 import type { RegisteredInstance } from "../registrations/row.ts";
-import type { LocalNode } from "./node.ts";
 
 /** Present during maintenance. */
 interface MaintenanceShape {
@@ -88,17 +89,43 @@ export interface LocalInstanceShape {
   readonly check?: CheckShape;
 }
 
-/** This agent first, then by name and id. */
-export function membersShape(node: LocalNode): MemberShape[] {
-  const view = node.view();
-  const standings = new Standings(view, node.isRevoked);
-  return [...view.members.values()]
-    .sort(compareMembers)
-    .map((member) => memberShape(member, node, standings));
+export interface MemberSources {
+  readonly clock: Pick<Clock, "now" | "wall">;
+  readonly view: () => MeshView;
+  /** Undefined if this agent does not have the member's certificate. */
+  readonly certificateOf: (member: NodeId) => { readonly notAfter: number } | undefined;
+  readonly isRevoked: (member: NodeId) => boolean;
 }
 
-function memberShape(member: MemberView, node: LocalNode, standings: Standings): MemberShape {
-  const end = node.certificateEnd(member.id);
+export interface ServiceSources {
+  readonly clock: Pick<Clock, "now">;
+  readonly view: () => MeshView;
+  readonly registrations: Pick<Registrations, "get">;
+  readonly breakerOf: (instance: InstanceView) => BreakerState;
+  readonly virtualAddress: (service: ServiceKey) => string | undefined;
+  /** The number of active actors on this host, by type and instance. */
+  readonly activations: () => readonly {
+    service: ServiceKey;
+    instance: string;
+    activations: number;
+  }[];
+}
+
+/** This agent first, then by name and id. */
+export function membersShape(sources: MemberSources): MemberShape[] {
+  const view = sources.view();
+  const standings = new Standings(view, sources.isRevoked);
+  return [...view.members.values()]
+    .sort(compareMembers)
+    .map((member) => memberShape(member, sources, standings));
+}
+
+function memberShape(
+  member: MemberView,
+  sources: MemberSources,
+  standings: Standings,
+): MemberShape {
+  const end = sources.certificateOf(member.id)?.notAfter;
   return {
     name: member.name,
     id: member.id,
@@ -112,9 +139,9 @@ function memberShape(member: MemberView, node: LocalNode, standings: Standings):
     epoch: member.epoch,
     incarnation: member.incarnation,
     version: member.version,
-    sinceMs: elapsed(member.since, node.now()),
-    expired: end !== undefined && end <= node.wall(),
-    revoked: node.isRevoked(member.id),
+    sinceMs: elapsed(member.since, sources.clock.now()),
+    expired: end !== undefined && end <= sources.clock.wall(),
+    revoked: sources.isRevoked(member.id),
     replaced: standings.isReplaced(member.id),
     certificateExpiresAt: end === undefined ? null : new Date(end).toISOString(),
     ...maintenanceShape(member.maintenance),
@@ -132,15 +159,15 @@ function compareMembers(left: MemberView, right: MemberView): number {
 }
 
 /** By namespace and name, without actor types. */
-export function servicesShape(node: LocalNode): ServiceShape[] {
-  const services = [...node.view().services.values()].filter(
+export function servicesShape(sources: ServiceSources): ServiceShape[] {
+  const services = [...sources.view().services.values()].filter(
     ({ protocol }) => protocol !== "actor",
   );
   services.sort((left, right) => (left.key < right.key ? -1 : 1));
-  return services.map((service) => serviceShape(service, node));
+  return services.map((service) => serviceShape(service, sources));
 }
 
-export function serviceShape(service: ServiceView, node: LocalNode): ServiceShape {
+export function serviceShape(service: ServiceView, sources: ServiceSources): ServiceShape {
   const { namespace, name, protocol, instances } = service;
   const ports = [...portsOf(service)].sort((left, right) => left - right);
   const protocols = ports.map((port) => protocolAt(service, port) ?? protocol);
@@ -150,8 +177,8 @@ export function serviceShape(service: ServiceView, node: LocalNode): ServiceShap
     protocol,
     ports,
     ...(new Set(protocols).size > 1 && { protocols }),
-    virtualAddress: node.virtualAddress(service.key) ?? null,
-    instances: instances.map((instance) => instanceShape(instance, node)),
+    virtualAddress: sources.virtualAddress(service.key) ?? null,
+    instances: instances.map((instance) => instanceShape(instance, sources)),
   };
 }
 
@@ -174,12 +201,12 @@ export interface ActorTypeShape {
 }
 
 /** By type. */
-export function actorsShape(node: LocalNode): ActorTypeShape[] {
-  const now = node.now();
+export function actorsShape(sources: ServiceSources): ActorTypeShape[] {
+  const now = sources.clock.now();
   const counts = new Map(
-    node.activations().map((each) => [`${each.service}/${each.instance}`, each.activations]),
+    sources.activations().map((each) => [`${each.service}/${each.instance}`, each.activations]),
   );
-  const { services, self } = node.view();
+  const { services, self } = sources.view();
   const types = [...services.values()].filter(({ protocol }) => protocol === "actor");
   types.sort((left, right) => (left.key < right.key ? -1 : 1));
   return types.map(({ key, instances }) => ({
@@ -190,17 +217,18 @@ export function actorsShape(node: LocalNode): ActorTypeShape[] {
       address: instance.address,
       activations: instance.agent === self ? (counts.get(`${key}/${instance.id}`) ?? 0) : null,
       ageMs: elapsed(instance.since, now),
-      breaker: node.breaker(instance),
+      breaker: sources.breakerOf(instance),
       conflict: instance.conflict,
     })),
   }));
 }
 
-function instanceShape(instance: InstanceView, node: LocalNode): InstanceShape {
+function instanceShape(instance: InstanceView, sources: ServiceSources): InstanceShape {
   const { id, agent, agentName, service } = instance;
-  const now = node.now();
+  const now = sources.clock.now();
   const own = instance.registered ?? instance;
-  const local = agent === node.view().self ? node.localInstance(own.service, own.id) : undefined;
+  const local =
+    agent === sources.view().self ? sources.registrations.get(own.service, own.id) : undefined;
   const check = local === undefined ? undefined : checkShape(local, now);
   return {
     id,
@@ -211,7 +239,7 @@ function instanceShape(instance: InstanceView, node: LocalNode): InstanceShape {
     tags: instance.tags,
     health: instance.health,
     ageMs: elapsed(instance.since, now),
-    breaker: node.breaker(instance),
+    breaker: sources.breakerOf(instance),
     zone: instance.zone,
     conflict: instance.conflict,
     ...(own.service === service ? {} : { registeredAs: own.service }),
@@ -250,14 +278,6 @@ function checkShape(instance: RegisteredInstance, now: Millis): CheckShape | und
   const { message, checked } = checkStatus;
   const checkedAgoMs = checked === undefined ? null : elapsed(checked, now);
   return { type: check.type, message, checkedAgoMs };
-}
-
-export function statusShape(node: LocalNode): Record<string, unknown> {
-  const view = node.view();
-  const members = new Standings(view, node.isRevoked).counts();
-  const status = node.status();
-  const { uptimeMs } = status;
-  return { ...status, uptimeMs: Math.round(uptimeMs), members, services: view.services.size };
 }
 
 function elapsed(since: Millis, now: Millis): number {

@@ -7,9 +7,9 @@ import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import { WebSocketServer } from "ws";
-import { LOG_THRESHOLDS } from "../telemetry/log.ts";
+import type { EventBus } from "../telemetry/events.ts";
+import { LOG_THRESHOLDS, type Log } from "../telemetry/log.ts";
 import { closeClients } from "./close-clients.ts";
-import type { LocalNode } from "./node.ts";
 import { ApiError } from "./problem.ts";
 import { QueryParameters } from "./query.ts";
 
@@ -23,8 +23,13 @@ const REPLAY_MAX = 1_000;
 /** Starts sending to a consumer; returns a function that stops. */
 type Feed = (send: (text: string) => void) => () => void;
 
+export interface StreamSources {
+  readonly events: EventBus;
+  readonly log: Log;
+}
+
 export class Streams {
-  readonly #node: LocalNode;
+  readonly #sources: StreamSources;
   readonly #bufferedMax: number;
   readonly #server = new WebSocketServer({
     noServer: true,
@@ -32,8 +37,8 @@ export class Streams {
     perMessageDeflate: false,
   });
 
-  constructor(node: LocalNode, bufferedBytesMax = BUFFERED_BYTES_MAX) {
-    this.#node = node;
+  constructor(sources: StreamSources, bufferedBytesMax = BUFFERED_BYTES_MAX) {
+    this.#sources = sources;
     this.#bufferedMax = bufferedBytesMax;
   }
 
@@ -57,7 +62,7 @@ export class Streams {
   }
 
   #feedOf(url: URL): Feed {
-    const { events, log } = this.#node;
+    const { events, log } = this.#sources;
     if (url.pathname === "/v1/events") {
       const replay = new QueryParameters(url.searchParams, ["replay"]).integer(
         "replay",

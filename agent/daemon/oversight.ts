@@ -11,7 +11,6 @@ import { rulesOf } from "../../policies/access/rules.ts";
 import { hasEnded } from "../../policies/documents/injected-faults.ts";
 import type { NodeIdentity } from "../../transport/identity/node-identity.ts";
 import { KeyVerifier } from "../../transport/identity/signing.ts";
-import type { LocalNode } from "../api/node.ts";
 import { AuditLog } from "../audit/audit-log.ts";
 import { Auditor } from "../audit/auditor.ts";
 import { checkMesh, Violations } from "../audit/compliance.ts";
@@ -19,6 +18,7 @@ import type { Inventory } from "../audit/inventory.ts";
 import { decisionsOf, rowsOf, trafficOf } from "../audit/permissions.ts";
 import { composeAuditReport } from "../audit/report.ts";
 import { fingerprint } from "../audit/usage.ts";
+import type { UsageQuestion } from "../audit/usage-search.ts";
 import type { WatchSources } from "../observe/mesh-watch.ts";
 import { PolicyPage } from "../observe/policy-page.ts";
 import { signatureOf } from "../policies/signature.ts";
@@ -91,41 +91,31 @@ export function watchRequirements(parts: EarlyParts, node: Node): WatchSources["
   };
 }
 
-type Oversight = Pick<
-  LocalNode,
-  "policyVersions" | "policyPage" | "audit" | "recordAudit" | "auditReport" | "checkRequirements"
->;
-
-export function oversightOf(parts: AgentParts): Oversight {
-  const { policies, journal, watch, auditor, node, trust, clock } = parts;
-  const versions: Oversight["policyVersions"] = { of: (key) => journal.versions.of(key) };
-  const inventory = async () => inventoryOf(parts, node, (await watch.answers()).egress());
-  return {
-    policyVersions: versions,
-    policyPage: new PolicyPage({
-      policies,
-      versions,
-      answers: () => watch.answers(),
-      accessRules: async (policy) => {
-        const usage = await auditor.totals.gather({ days: 1, namespace: policy.namespace });
-        return {
-          rules: trafficOf(policy, decisionsOf(rowsOf(usage))),
-          uncounted: usage.flatMap(({ agent, totals }) =>
-            typeof totals === "string" ? agent : [],
-          ),
-        };
-      },
-    }),
-    audit: auditor,
-    recordAudit: (type, details) => parts.audit.record(type, details),
-    auditReport: async (question) => {
-      const [facts, usage] = await Promise.all([inventory(), auditor.totals.gather(question)]);
-      const { trustDomain, name: agent } = trust.identity;
-      const origin = { ...question, trustDomain, agent, nowMs: clock.wall() };
-      return composeAuditReport(origin, facts, usage);
+export function policyPageOf({ policies, journal, watch, auditor }: AgentParts): PolicyPage {
+  return new PolicyPage({
+    policies,
+    versions: journal.versions,
+    answers: () => watch.answers(),
+    accessRules: async (policy) => {
+      const usage = await auditor.totals.gather({ days: 1, namespace: policy.namespace });
+      return {
+        rules: trafficOf(policy, decisionsOf(rowsOf(usage))),
+        uncounted: usage.flatMap(({ agent, totals }) => (typeof totals === "string" ? agent : [])),
+      };
     },
-    checkRequirements: async (requirements) => checkMesh(requirements, await inventory()),
+  });
+}
+
+export function auditSourcesOf(parts: AgentParts) {
+  const { watch, auditor, node, trust, clock, dataPlane } = parts;
+  const inventory = async () => inventoryOf(parts, node, (await watch.answers()).egress());
+  const composeReport = async (question: UsageQuestion) => {
+    const [facts, usage] = await Promise.all([inventory(), auditor.totals.gather(question)]);
+    const { trustDomain, name: agent } = trust.identity;
+    const origin = { ...question, trustDomain, agent, nowMs: clock.wall() };
+    return composeAuditReport(origin, facts, usage);
   };
+  return { auditor, inventory, composeReport, settled: () => dataPlane.settled() };
 }
 
 function inventoryOf(

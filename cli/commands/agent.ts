@@ -1,5 +1,5 @@
 /** `grapevine agent`: loads the configuration and runs the daemon. */
-import type { NodeStatus } from "../../agent/api/node.ts";
+import type { NodeStatus } from "../../agent/api/status.ts";
 import { AgentClient } from "../../agent/client/agent-client.ts";
 import { type AgentConfig, needsParent } from "../../agent/config/config.ts";
 import { FILE_PATH } from "../../agent/config/formats.ts";

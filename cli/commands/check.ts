@@ -1,6 +1,7 @@
 /** `grapevine check`: tests this host's prerequisites and its connections to every other node. */
-import type { NodeStatus } from "../../agent/api/node.ts";
+
 import type { MemberShape } from "../../agent/api/shapes.ts";
+import type { NodeStatus } from "../../agent/api/status.ts";
 import type { Nodes } from "../../observe/contract.ts";
 import { formatDuration, plural } from "../../observe/format.ts";
 import { checkCapture } from "../capture-check.ts";

@@ -1,6 +1,7 @@
 /** `grapevine dns setup`: configures this host's resolver to forward .mesh names to the agent. */
-import type { NodeStatus } from "../../agent/api/node.ts";
+
 import type { ServiceShape } from "../../agent/api/shapes.ts";
+import type { NodeStatus } from "../../agent/api/status.ts";
 import type { AgentClient } from "../../agent/client/agent-client.ts";
 import { parseAddressBlock } from "../../core/dns/address-block.ts";
 import { GrapevineError } from "../../core/errors.ts";

@@ -1,5 +1,5 @@
 /** `grapevine forget`: removes a member that will not return. */
-import type { Forgotten } from "../../agent/api/node.ts";
+import type { Forgotten } from "../../agent/api/contract.ts";
 import { shortId } from "../../core/names.ts";
 import { warn } from "../authority.ts";
 import type { Command } from "../command.ts";

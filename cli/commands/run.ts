@@ -7,7 +7,7 @@
 
 import { existsSync } from "node:fs";
 import { basename } from "node:path";
-import type { NodeStatus } from "../../agent/api/node.ts";
+import type { NodeStatus } from "../../agent/api/status.ts";
 import type { AgentClient } from "../../agent/client/agent-client.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { ServiceName } from "../../core/names.ts";

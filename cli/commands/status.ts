@@ -1,5 +1,5 @@
 /** `grapevine status`: shows whether the mesh is healthy, and the state of the agent. */
-import type { NodeStatus } from "../../agent/api/node.ts";
+import type { NodeStatus } from "../../agent/api/status.ts";
 import type { MemberState } from "../../core/types.ts";
 import type { Unheard, Verdict } from "../../observe/contract.ts";
 import { type Command, usageError } from "../command.ts";

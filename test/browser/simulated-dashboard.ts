@@ -1,5 +1,6 @@
 /** The dashboard as served by an agent, with the data of a simulated mesh. */
-import type { LocalNode } from "../../agent/api/node.ts";
+import { requestRoutes, watchRoutes } from "../../agent/api/mesh-routes.ts";
+import { policyPageRoutes } from "../../agent/api/policy-routes.ts";
 import { answerReadOnly } from "../../agent/api/read-only.ts";
 import { type AdminListener, createAdminListener } from "../../agent/telemetry/admin.ts";
 import { MetricsRegistry } from "../../agent/telemetry/metrics.ts";
@@ -58,21 +59,18 @@ export function serveDashboard(mesh: SimulatedMesh): Promise<AdminListener> {
     }),
     detail: async () => ({ detail: detailOf(failed), silent: [], notAsked: [] }),
   };
-  const wall = () => mesh.nowMs;
-  const policyPage = { rows: () => [POLICY], detail: async () => POLICY };
-  const node = {
-    wall,
-    requests,
-    policyPage,
-    mesh: { answers: async (at?: number) => mesh.answers(at) },
-  };
+  const routes = [
+    ...requestRoutes(requests, () => mesh.nowMs),
+    ...policyPageRoutes({ rows: () => [POLICY], detail: async () => POLICY }),
+    ...watchRoutes({ answers: async (at) => mesh.answers(at) }),
+  ];
   return createAdminListener({
     host: "127.0.0.1",
     port: 0,
     registry: new MetricsRegistry(),
     readiness: () => ({ ready: true, reasons: [] }),
     dashboard: {
-      ask: (url) => answerReadOnly(node as unknown as LocalNode, url, true),
+      ask: (url) => answerReadOnly(routes, url, true),
       open: () => undefined,
     },
   });

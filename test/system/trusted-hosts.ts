@@ -2,7 +2,7 @@ import { randomInt } from "node:crypto";
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeStatus } from "../../agent/api/node.ts";
+import type { NodeStatus } from "../../agent/api/status.ts";
 import type { Verdict } from "../../observe/contract.ts";
 import { grapevine } from "../cli/terminal.ts";
 import { CLI, Fleet, request } from "../support/fleet.ts";

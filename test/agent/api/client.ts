@@ -1,6 +1,10 @@
 /** An HTTP client for the local API. */
+
 import { request } from "node:http";
 import { connect } from "node:net";
+import type { Route } from "../../../agent/api/route.ts";
+import { EventBus } from "../../../agent/telemetry/events.ts";
+import { Log } from "../../../agent/telemetry/log.ts";
 
 export interface ApiAnswer {
   readonly status: number;
@@ -49,4 +53,15 @@ export function callRaw(socketPath: string, bytes: string): Promise<string> {
     socket.on("error", () => undefined);
     socket.on("close", () => resolve(text));
   });
+}
+
+/** The options of an API that has these routes, and no agent behind it. */
+export function bareApi(routes: readonly Route[] = []) {
+  return {
+    routes,
+    log: new Log({ level: "silent", sink: { write: () => {}, flush: async () => {} } }),
+    events: new EventBus(() => Date.now()),
+    recordAudit: () => {},
+    settled: async () => {},
+  };
 }

@@ -2,29 +2,116 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, describe, expect, it } from "vitest";
+import { agentRoutes } from "../../../agent/api/agent-routes.ts";
+import { forwardRoutes } from "../../../agent/api/forward-routes.ts";
+import { maintenanceRoutes } from "../../../agent/api/maintenance-routes.ts";
+import { memberRoutes } from "../../../agent/api/member-routes.ts";
+import { recordRoutes } from "../../../agent/api/record-routes.ts";
 import type { LocalApi } from "../../../agent/api/server.ts";
 import { createLocalApi } from "../../../agent/api/server.ts";
-import { call, callRaw } from "./client.ts";
-import { createFakeNode } from "./fake-node.ts";
+import { serviceRoutes } from "../../../agent/api/service-routes.ts";
+import { Sessions } from "../../../agent/api/sessions.ts";
+import type { NodeStatus } from "../../../agent/api/status.ts";
+import type { Forward } from "../../../agent/listeners/service-listener.ts";
+import { GrapevineError } from "../../../core/errors.ts";
+import { Records } from "../../../core/records.ts";
+import type { Millis } from "../../../core/types.ts";
+import type { MeshView } from "../../../core/view.ts";
+import { STATUS } from "../../cli/rows.ts";
+import { decisionRecord } from "../telemetry/record.ts";
+import { instanceView, memberView, meshView, nodeId } from "../views.ts";
+import { bareApi, call, callRaw } from "./client.ts";
+import { hostIn } from "./host.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "gv-api-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-let fake: ReturnType<typeof createFakeNode>;
+function viewSince(since: Millis): MeshView {
+  return meshView({
+    members: [
+      memberView("b", { since, state: "suspect" }),
+      memberView("a", { since, self: true }),
+      memberView("c", { since, state: "dead" }),
+    ],
+    instances: [
+      instanceView("web", "one", "b", { since }),
+      instanceView("web", "two", "a", { since, ports: [81], tags: { k: "v" } }),
+      instanceView("api", "x", "b", { since, health: "failing", conflict: true, agentName: "" }),
+    ],
+  });
+}
+
+const CERTIFICATES = new Map([
+  [nodeId("a"), { notAfter: Date.UTC(2100, 0) }],
+  [nodeId("c"), { notAfter: Date.UTC(2020, 0) }],
+]);
+
+/** Forwards that open no port. */
+function forwardTable(): Parameters<typeof forwardRoutes>[0] {
+  const forwards = new Map<string, Forward>();
+  return {
+    list: () => [...forwards.values()],
+    add: async (forward) => {
+      const created = !forwards.has(forward.listen);
+      forwards.set(forward.listen, forward);
+      return { created, forward };
+    },
+    remove: async (service) => {
+      const removed = [...forwards.values()].filter((forward) => forward.service === service);
+      for (const { listen } of removed) forwards.delete(listen);
+      return removed;
+    },
+  };
+}
+
+function assemble() {
+  const state = { leave: Promise.resolve(), calls: [] as string[], inFlight: 0 };
+  const host = hostIn(viewSince(performance.now() as Millis), () => state.inFlight);
+  const records = new Records();
+  for (const id of ["0000000000000001", "0000000000000002"]) {
+    records.add({ record: decisionRecord({ id }), from: "", isNotable: false });
+  }
+  const routes = [
+    ...agentRoutes({
+      status: () => STATUS as unknown as NodeStatus,
+      captureReport: () => ({ source: "off", problem: "", namespaces: [] }),
+      leave: () => state.leave,
+      reload: async () => ({ changed: ["logLevel"], ignored: [] }),
+      sessions: new Sessions("a", false, host.clock),
+    }),
+    ...memberRoutes({
+      ...host,
+      certificateOf: (member) => CERTIFICATES.get(member),
+      forget: () => true,
+      dial: async (address) => {
+        if (address.endsWith(":1")) throw new GrapevineError("join_failed", `${address} is silent`);
+        if (address.startsWith("bug:")) throw new TypeError("secret detail");
+        state.calls.push(`join ${address}`);
+      },
+    }),
+    ...serviceRoutes(host),
+    ...recordRoutes(records),
+    ...forwardRoutes(forwardTable()),
+    ...maintenanceRoutes({ ...host, logger: bareApi().log.root, drainTimeoutMs: 0 }),
+  ];
+  return { routes, state, close: () => host.registrations.close() };
+}
+
+let agent: ReturnType<typeof assemble>;
 let api: LocalApi;
 let round = 0;
 let socketPath = "";
 
 beforeEach(async () => {
-  fake = createFakeNode();
+  agent = assemble();
   round += 1;
   socketPath = join(folder, `${round}.sock`);
-  api = createLocalApi({ socketPath, node: fake.node, log: fake.log.component("api") });
+  api = createLocalApi({ ...bareApi(agent.routes), socketPath });
   await api.start();
 });
 afterEach(async () => {
   await api.close();
-  await fake.close();
+  await agent.close();
 });
 
 const get = (path: string) => call(socketPath, "GET", path);
@@ -37,8 +124,7 @@ describe("while the agent starts, the API", () => {
   it("shows its status and lets it leave; other requests wait", async () => {
     await api.close();
     const opened = Promise.withResolvers<void>();
-    const { node, log } = fake;
-    api = createLocalApi({ socketPath, node, log: log.component("api"), opened: opened.promise });
+    api = createLocalApi({ ...bareApi(agent.routes), socketPath, opened: opened.promise });
     await api.start();
     let isAnswered = false;
     const members = get("/v1/members").finally(() => {
@@ -118,16 +204,7 @@ describe("queries to the API", () => {
   });
 
   it("show the agent's status", async () => {
-    const { json } = await get("/v1/status");
-    expect(json).toMatchObject({
-      pid: process.pid,
-      name: "a",
-      uptimeMs: 12,
-      ready: true,
-      members: { alive: 1, suspect: 1, dead: 1, left: 0, revoked: 0, replaced: 0 },
-      services: 2,
-      links: 2,
-    });
+    expect((await get("/v1/status")).json).toEqual(STATUS);
   });
 
   it("show decision records, newest first, and one by its id", async () => {
@@ -215,7 +292,7 @@ describe("commands of the API", () => {
     expect((await put("/v1/services/default/web/one", undefined)).json.detail).toContain(
       "required",
     );
-    const exec = await put("/v1/services/default/web/one", {
+    const exec = await put("/v1/services/default/web/two", {
       ports,
       check: { type: "exec", command: "true" },
     });
@@ -246,7 +323,7 @@ describe("commands", () => {
   it("join, and explain a failure", async () => {
     expect((await post("/v1/join", { address: "10.0.0.1:7946" })).status).toBe(200);
     expect((await post("/v1/join", { address: "[::1]:7946" })).status).toBe(200);
-    expect(fake.state.calls).toEqual(["join 10.0.0.1:7946", "join [::1]:7946"]);
+    expect(agent.state.calls).toEqual(["join 10.0.0.1:7946", "join [::1]:7946"]);
     const failed = await post("/v1/join", { address: "10.0.0.1:1" });
     expect([failed.status, failed.json.detail]).toEqual([502, "10.0.0.1:1 is silent"]);
     expect((await post("/v1/join", { address: "nowhere" })).json.detail).toContain("HOST:PORT");
@@ -268,25 +345,27 @@ describe("commands", () => {
   });
 
   it("put an instance or the whole host into maintenance and back", async () => {
-    const place = { service: "default/web", instance: "one" };
+    const place = { service: "default/web", instance: "two" };
+    expect((await put("/v1/maintenance", place)).status).toBe(404);
+    await put("/v1/services/default/web/two", { ports });
+    agent.state.inFlight = 2;
     const on = await put("/v1/maintenance", { ...place, service: "web", reason: "disk" });
     expect([on.status, on.json]).toEqual([200, { ...place, reason: "disk", inFlight: 2 }]);
     const host = { service: null, instance: null };
     expect((await put("/v1/maintenance", {})).json).toEqual({ ...host, reason: "", inFlight: 2 });
-    expect((await remove("/v1/maintenance", place)).json).toMatchObject(place);
-    expect((await remove("/v1/maintenance?service=web&instance=one")).json).toMatchObject(place);
+    expect((await get("/v1/maintenance")).json).toHaveLength(2);
+    const ended = { ...place, remaining: [{ ...host, reason: "" }] };
+    expect((await remove("/v1/maintenance", place)).json).toEqual({
+      ...ended,
+      wasInMaintenance: true,
+    });
+    const again = await remove("/v1/maintenance?service=web&instance=two");
+    expect(again.json).toEqual({ ...ended, wasInMaintenance: false });
     expect((await remove("/v1/maintenance")).json).toMatchObject({
       ...host,
       wasInMaintenance: true,
     });
-    expect(fake.state.calls).toEqual([
-      "maintenance on default/web one disk",
-      "maintenance on null null ",
-      "maintenance off default/web one",
-      "maintenance off default/web one",
-      "maintenance off null null",
-    ]);
-    expect((await get("/v1/maintenance")).json).toEqual([{ ...host, reason: "new kernel" }]);
+    expect((await get("/v1/maintenance")).json).toEqual([]);
     const half = await put("/v1/maintenance", { service: "web" });
     expect([half.status, half.json.detail]).toEqual([
       400,
@@ -296,15 +375,13 @@ describe("commands", () => {
 
   it("reload the configuration and forget members", async () => {
     expect((await post("/v1/reload")).json).toEqual({ changed: ["logLevel"], ignored: [] });
-    expect((await remove("/v1/members/old%20one")).json).toEqual({
-      id: "id-old one",
-      name: "old one",
-    });
+    expect((await remove("/v1/members/%63")).json).toEqual({ id: "id-c", name: "c" });
+    expect((await remove("/v1/members/b")).status).toBe(409);
   });
 
   it("answer a leave before the socket closes", async () => {
     const left = Promise.withResolvers<void>();
-    fake.state.leave = left.promise;
+    agent.state.leave = left.promise;
     const answer = post("/v1/leave");
     await new Promise((resolve) => setTimeout(resolve, 30));
     left.resolve();
@@ -314,7 +391,7 @@ describe("commands", () => {
   });
 
   it("do not reveal internal errors", async () => {
-    const { status, text } = await remove("/v1/members/bug");
+    const { status, text } = await post("/v1/join", { address: "bug:7946" });
     expect(status).toBe(500);
     expect(text).not.toContain("secret");
   });

@@ -16,26 +16,25 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, afterEach, beforeEach, describe, expect, it } from "vitest";
+import { route } from "../../../agent/api/route.ts";
 import type { LocalApi } from "../../../agent/api/server.ts";
 import { createLocalApi } from "../../../agent/api/server.ts";
+import type { NodeStatus } from "../../../agent/api/status.ts";
 import { findSocket } from "../../../agent/config/paths.ts";
-import { call } from "./client.ts";
-import { createFakeNode } from "./fake-node.ts";
+import { bareApi, call } from "./client.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "gv-sock-"));
-const fake = createFakeNode();
+const routes = [route("GET /v1/status", () => ({ name: "a", pid: process.pid }) as NodeStatus)];
 const apis: LocalApi[] = [];
 afterEach(async () => {
   for (const api of apis.splice(0)) await api.close();
 });
-afterAll(async () => {
-  await fake.close();
+afterAll(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
 async function start(socketPath: string, socketGroup?: string): Promise<LocalApi> {
-  const log = fake.log.component("api");
-  const api = createLocalApi({ socketPath, socketGroup, node: fake.node, log });
+  const api = createLocalApi({ ...bareApi(routes), socketPath, socketGroup });
   await api.start();
   apis.push(api);
   return api;

@@ -6,29 +6,26 @@ import { afterAll, afterEach, beforeEach, describe, expect, it } from "vitest";
 import { WebSocket } from "ws";
 import type { LocalApi } from "../../../agent/api/server.ts";
 import { createLocalApi } from "../../../agent/api/server.ts";
-import { callRaw } from "./client.ts";
-import { createFakeNode } from "./fake-node.ts";
+import { bareApi, callRaw } from "./client.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "gv-ws-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-let fake: ReturnType<typeof createFakeNode>;
+let sources: ReturnType<typeof bareApi>;
 let api: LocalApi;
 let round = 0;
 let socketPath = "";
 
 beforeEach(async () => {
-  fake = createFakeNode();
+  sources = bareApi();
   round += 1;
   socketPath = join(folder, `${round}.sock`);
-  const log = fake.log.component("api");
   const bufferedBytesMax = 64 * 1024;
-  api = createLocalApi({ socketPath, node: fake.node, log, bufferedBytesMax });
+  api = createLocalApi({ ...sources, socketPath, bufferedBytesMax });
   await api.start();
 });
 afterEach(async () => {
   await api.close();
-  await fake.close();
 });
 
 /** A consumer that has connected, with what it has received so far. */
@@ -46,10 +43,10 @@ async function follow(path: string) {
 
 describe("the WebSockets", () => {
   it("send events as they happen, and earlier ones on request", async () => {
-    fake.node.events.publish("agent.ready", {});
+    sources.events.publish("agent.ready", {});
     const late = await follow("/v1/events");
     const replay = await follow("/v1/events?replay=10");
-    fake.node.events.publish("member.dead", { member: "b" });
+    sources.events.publish("member.dead", { member: "b" });
     await expect
       .poll(() => replay.received.map((event) => event["type"]))
       .toEqual(["agent.ready", "member.dead"]);
@@ -60,10 +57,10 @@ describe("the WebSockets", () => {
 
   it("send log lines of the requested level, including earlier ones", async () => {
     const before = await follow("/v1/logs?level=debug");
-    fake.log.component("x").debug("first");
-    fake.log.component("x").warn("second");
+    sources.log.component("x").debug("first");
+    sources.log.component("x").warn("second");
     const after = await follow("/v1/logs?level=warn&replay=10");
-    fake.log.component("x").error("third");
+    sources.log.component("x").error("third");
     await expect.poll(() => after.received.map((line) => line["msg"])).toEqual(["second", "third"]);
     expect(before.received.map((line) => line["msg"])).toEqual(["first", "second", "third"]);
   });
@@ -74,13 +71,13 @@ describe("the WebSockets", () => {
     const detail = "x".repeat(1_000);
     const before = process.memoryUsage().heapUsed;
     for (let at = 0; at < 50_000; at += 1) {
-      fake.node.events.publish("link.opened", { detail });
+      sources.events.publish("link.opened", { detail });
       if (at % 1_000 === 0) await new Promise((resolve) => setImmediate(resolve));
     }
     expect(process.memoryUsage().heapUsed - before).toBeLessThan(40e6);
     socket.resume();
     await expect.poll(() => received.some((event) => event["type"] === "lagged")).toBe(true);
-    fake.node.events.publish("agent.draining", {});
+    sources.events.publish("agent.draining", {});
     await expect.poll(() => received.at(-1)?.["type"]).toBe("agent.draining");
     const missed = received.reduce((sum, event) => sum + Number(event["missed"] ?? 0), 0);
     const events = received.filter((event) => event["type"] !== "lagged").length;
@@ -90,7 +87,7 @@ describe("the WebSockets", () => {
 
   it("stop sending to a consumer that has disconnected", async () => {
     const { socket, closed } = await follow("/v1/logs?level=trace");
-    const logger = fake.log.component("y");
+    const logger = sources.log.component("y");
     expect(logger.isLevelEnabled("trace")).toBe(true);
     socket.terminate();
     await closed;

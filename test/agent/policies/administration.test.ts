@@ -2,28 +2,27 @@ import { expect, it } from "vitest";
 import type { WallMillis } from "../../../core/types.ts";
 import { nextVersion, signPolicy } from "../../../membership/policies/statement.ts";
 import { fakeSigner, nodeId } from "../../membership/directory/directory-mesh.ts";
-import { createFakeNode } from "../api/fake-node.ts";
+import { administered } from "./administered.ts";
 
 it("refuses a Secret that its signer has not encrypted", async () => {
-  const { node, close } = createFakeNode();
+  const policies = administered();
   const key = { group: "", kind: "Secret", namespace: "shop", name: "cert" };
   const object = { apiVersion: "v1", kind: "Secret", data: { password: "aHVudGVyMg==" } };
   const draft = nextVersion([], key, object, 1 as WallMillis);
   if (draft === undefined) throw new Error("nothing to sign");
   const signed = signPolicy(draft, new Uint8Array(), fakeSigner(nodeId("alice")));
-  await expect(node.policies.accept([signed])).rejects.toThrow("Secret shop/cert is not encrypted");
-  expect(node.policies.list()).toEqual([]);
-  close();
+  await expect(policies.accept([signed])).rejects.toThrow("Secret shop/cert is not encrypted");
+  expect(policies.list()).toEqual([]);
 });
 
 it("lets requests be served while it signs many objects", async () => {
-  const { node, close } = createFakeNode();
+  const policies = administered();
   const objects = Array.from({ length: 800 }, (_, at) => {
     return { apiVersion: "v1", kind: "Namespace", metadata: { name: `team-${at}` } };
   });
   let turns = 0;
   let isOver = false;
-  const applied = node.policies.apply(objects).finally(() => {
+  const applied = policies.apply(objects).finally(() => {
     isOver = true;
   });
   while (!isOver) {
@@ -32,21 +31,19 @@ it("lets requests be served while it signs many objects", async () => {
   }
   expect(await applied).toHaveLength(objects.length);
   expect(turns).toBeGreaterThan(5);
-  close();
 });
 
 it("refuses a whole batch that would exceed the limit", async () => {
-  const { node, close } = createFakeNode();
+  const policies = administered();
   const objects = Array.from({ length: 8_193 }, (_, at) => {
     return { apiVersion: "v1", kind: "Namespace", metadata: { name: `team-${at}` } };
   });
-  await expect(node.policies.apply(objects)).rejects.toThrow("8193, and the limit is 8192");
-  expect(node.policies.list()).toEqual([]);
-  close();
+  await expect(policies.apply(objects)).rejects.toThrow("8193, and the limit is 8192");
+  expect(policies.list()).toEqual([]);
 });
 
 it("says which objects a deletion leaves broken", async () => {
-  const { node, close } = createFakeNode();
+  const policies = administered();
   const apiVersion = "gateway.networking.k8s.io/v1";
   const metadata = { name: "edge" };
   const listeners = [{ name: "http", port: 80, protocol: "HTTP" }];
@@ -58,13 +55,12 @@ it("says which objects a deletion leaves broken", async () => {
   };
   const unused = { ...gateway, metadata: { name: "unused" } };
   const route = { apiVersion, kind: "HTTPRoute", metadata, spec: { parentRefs: [metadata] } };
-  await node.policies.apply([gateway, unused, route], "shop");
-  expect(await node.policies.delete([unused, gateway], "shop")).toMatchObject([
+  await policies.apply([gateway, unused, route], "shop");
+  expect(await policies.delete([unused, gateway], "shop")).toMatchObject([
     { change: "deleted", problems: [] },
     {
       change: "deleted",
       problems: [expect.stringMatching(/^InUse: HTTPRoute shop\/edge .*exist/)],
     },
   ]);
-  close();
 });

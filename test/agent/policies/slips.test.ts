@@ -1,4 +1,4 @@
-import { afterEach, expect, it } from "vitest";
+import { expect, it } from "vitest";
 import { validateUpdate } from "../../../agent/policies/broken-updates.ts";
 import { readPolicyText } from "../../../agent/policies/policy-file.ts";
 import { withReadKeys } from "../../../agent/policies/read-keys.ts";
@@ -7,10 +7,9 @@ import { EXAMPLE_CERT, EXAMPLE_KEY } from "../../integration/example-certificate
 import { accessPolicy } from "../../policies/access/fixture.ts";
 import { gateway, listener, statusFor } from "../../policies/gateways/fixture.ts";
 import { at, backend, route, routing, to } from "../../policies/routes/fixture.ts";
-import { createFakeNode } from "../api/fake-node.ts";
+import { administered } from "./administered.ts";
 
-const { node, close } = createFakeNode();
-afterEach(close);
+const policies = administered();
 const core = (kind: string, fields: object) => {
   return { apiVersion: "v1", kind, metadata: { name: "a" }, ...fields };
 };
@@ -28,7 +27,7 @@ it.each([
   ],
 ])("refuses a slip at %s", async (path, { object }) => {
   expect(readPolicyText(JSON.stringify([object]), "f").problems.join()).toContain(`spec.${path}: `);
-  await expect(node.policies.apply([object])).rejects.toThrow(`spec.${path}: `);
+  await expect(policies.apply([object])).rejects.toThrow(`spec.${path}: `);
 });
 
 it.each([
@@ -58,10 +57,10 @@ it.each([{}, { group: "core" }])("attaches a route to a Service with %j", (group
 it("replicates only ca.crt of a ConfigMap, and keeps it against a broken update", async () => {
   const metadata = { name: "a", annotations: { copy: "hunter2" } };
   const data = { "ca.crt": EXAMPLE_CERT, password: "hunter2" };
-  await node.policies.apply([core("ConfigMap", { metadata, data, binaryData: { b: "hunter2" } })]);
+  await policies.apply([core("ConfigMap", { metadata, data, binaryData: { b: "hunter2" } })]);
   const broken = core("ConfigMap", { data: { "ca.crt": "x" } });
-  await expect(node.policies.apply([broken])).rejects.toThrow("ca.crt is not a certificate");
-  const shown = JSON.stringify(node.policies.list());
+  await expect(policies.apply([broken])).rejects.toThrow("ca.crt is not a certificate");
+  const shown = JSON.stringify(policies.list());
   expect(shown).toContain("BEGIN CERTIFICATE");
   expect(shown).not.toContain("hunter2");
 });
@@ -69,8 +68,8 @@ it("replicates only ca.crt of a ConfigMap, and keeps it against a broken update"
 it("keeps a Secret against an update with a wrong key", async () => {
   const secret = (key: string) =>
     core("Secret", { stringData: { "tls.crt": EXAMPLE_CERT, "tls.key": key } });
-  await node.policies.apply([secret(EXAMPLE_KEY)]);
-  await expect(node.policies.apply([secret("x")])).rejects.toThrow("the version in force stays");
+  await policies.apply([secret(EXAMPLE_KEY)]);
+  await expect(policies.apply([secret("x")])).rejects.toThrow("the version in force stays");
 });
 
 it("keeps a Secret against an update with a damaged chain", async () => {
@@ -78,11 +77,9 @@ it("keeps a Secret against an update with a damaged chain", async () => {
     core("Secret", {
       stringData: { "tls.crt": `${EXAMPLE_CERT}\n${chain}`, "tls.key": EXAMPLE_KEY },
     });
-  await node.policies.apply([secret("")]);
+  await policies.apply([secret("")]);
   const damaged = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-  await expect(node.policies.apply([secret(damaged)])).rejects.toThrow(
-    "the version in force stays",
-  );
+  await expect(policies.apply([secret(damaged)])).rejects.toThrow("the version in force stays");
 });
 
 it("keeps a certificate that is valid against one that is not", () => {
@@ -99,7 +96,7 @@ it("keeps a certificate that is valid against one that is not", () => {
 it("leaves a private key in ca.crt out, and says so", async () => {
   const input = core("ConfigMap", { data: { "ca.crt": `${EXAMPLE_KEY}\n${EXAMPLE_CERT}` } });
   expect(withReadKeys(input).warning).toContain("what is not a certificate in data.ca.crt");
-  await node.policies.apply([input]);
-  const shown = JSON.stringify(node.policies.list());
+  await policies.apply([input]);
+  const shown = JSON.stringify(policies.list());
   expect([shown.includes("BEGIN CERTIFICATE"), shown.includes("PRIVATE")]).toEqual([true, false]);
 });

@@ -1,7 +1,7 @@
 import { request } from "node:http";
 import { connect } from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
-import type { LocalNode } from "../../../agent/api/node.ts";
+import { requestRoutes } from "../../../agent/api/mesh-routes.ts";
 import { answerReadOnly } from "../../../agent/api/read-only.ts";
 import { Sessions } from "../../../agent/api/sessions.ts";
 import type { AdminListener, Readiness } from "../../../agent/telemetry/admin.ts";
@@ -128,15 +128,19 @@ describe("the admin listener", () => {
   it("shows individual requests to a browser that opened the dashboard's link", async () => {
     const clock = { now: () => 1_000 as Millis };
     const sessions = new Sessions("a", false, clock);
-    const requests = { list: async () => ({ rows: [], observed: [] }) };
-    const node = { requests, wall: () => 0 } as unknown as LocalNode;
+    const unheard = { silent: [], notAsked: [] };
+    const requests = {
+      list: async () => ({ rows: [], observed: [], ...unheard }),
+      detail: async () => ({ detail: undefined, ...unheard }),
+    };
+    const routes = requestRoutes(requests, () => 0);
     const listener = await createAdminListener({
       host: "127.0.0.1",
       port: 0,
       registry: new MetricsRegistry(),
       readiness: () => ({ ready: true, reasons: [] }),
       dashboard: {
-        ask: (url, cookies) => answerReadOnly(node, url, sessions.allows(cookies)),
+        ask: (url, cookies) => answerReadOnly(routes, url, sessions.allows(cookies)),
         open: (code) => sessions.open(code),
       },
     });
@@ -149,7 +153,7 @@ describe("the admin listener", () => {
     expect([login.status, login.headers["location"]]).toEqual([303, "/"]);
     const cookie = String(login.headers["set-cookie"]).split(";")[0] ?? "";
     const shown = await ask(port, "/v1/mesh/requests", { cookie });
-    expect([shown.status, shown.body]).toEqual([200, '{"rows":[],"observed":[]}\n']);
+    expect([shown.status, JSON.parse(shown.body)]).toEqual([200, await requests.list()]);
     // Nothing else of the local API is there.
     expect((await ask(port, "/v1/requests", { cookie })).status).toBe(404);
     expect((await ask(port, "/v1/dashboard/link", { cookie }, "POST")).status).toBe(404);

@@ -3,12 +3,11 @@
  * error that says where the mistake is, and no other exception; accepted data survives a round trip
  * through the disk; errors in JSON are located exactly.
  */
-import { FORWARD_ROUTES } from "../../../agent/api/forward-routes.ts";
+import { forwardRoutes } from "../../../agent/api/forward-routes.ts";
 import { jsonErrorPosition, parseJson } from "../../../agent/api/json-body.ts";
 import { ApiError } from "../../../agent/api/problem.ts";
 import { QueryParameters } from "../../../agent/api/query.ts";
 import { readRegistration, writeRegistration } from "../../../agent/registrations/schema.ts";
-import { createFakeNode } from "../../agent/api/fake-node.ts";
 import { type FuzzTarget, holds, same } from "../target.ts";
 
 const utf8 = (text: string) => new Uint8Array(Buffer.from(text));
@@ -81,7 +80,11 @@ export const REGISTRATION: FuzzTarget = {
   },
 };
 
-const { node } = createFakeNode();
+const FORWARD_ROUTES = forwardRoutes({
+  list: () => [],
+  add: async (forward) => ({ created: true, forward }),
+  remove: async () => [],
+});
 
 export const FORWARD: FuzzTarget = {
   name: "forward",
@@ -97,7 +100,7 @@ export const FORWARD: FuzzTarget = {
     for (const { method, handle, query } of FORWARD_ROUTES) {
       if (method === "GET") continue;
       try {
-        const call = { node, params: [], query: new QueryParameters(new URLSearchParams(), query) };
+        const call = { params: [], query: new QueryParameters(new URLSearchParams(), query) };
         const reply = await handle({ ...call, body: body.value });
         holds("a response that can be encoded as JSON", JSON.stringify(reply.body) !== undefined);
       } catch (error) {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { findForgettable } from "../../../agent/daemon/forgettable.ts";
+import { findForgettable } from "../../../agent/api/forgettable.ts";
 import type { NodeId } from "../../../core/types.ts";
 import { memberView, meshView } from "../views.ts";
 
