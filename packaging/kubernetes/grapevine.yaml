@@ -71,7 +71,7 @@ spec:
       imagePullSecrets: []
       containers:
         - name: agent
-          image: "localhost/grapevine:0.1.0"
+          image: "localhost/grapevine:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [agent, --kubernetes, node]
           # Only a small parent process has these. The agent is its child, and runs as 47946 with NET_BIND_SERVICE at most.
@@ -246,7 +246,7 @@ spec:
       imagePullSecrets: []
       containers:
         - name: bridge
-          image: "localhost/grapevine:0.1.0"
+          image: "localhost/grapevine:0.2.0"
           imagePullPolicy: IfNotPresent
           args: [agent, --kubernetes, bridge]
           securityContext:
