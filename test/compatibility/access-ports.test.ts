@@ -5,10 +5,10 @@ import { expect, it } from "vitest";
 import { accessPolicy } from "../policies/access/fixture.ts";
 import { Fleet, get } from "../support/fleet.ts";
 import { policy } from "./policies.ts";
-import { MESH_RELEASES, urlOf } from "./releases.ts";
+import { meshReleasesUpTo, urlOf } from "./releases.ts";
 
 const PATIENT = { timeout: 30_000, interval: 200 };
-const UNAWARE = MESH_RELEASES.filter(({ name }) => ["bb759c6a", "1f3ea542"].includes(name));
+const UNAWARE = meshReleasesUpTo("1f3ea542");
 const GUARDS = "agent/capture/guarded.ts";
 const ANYONE = { from: ["*"] };
 

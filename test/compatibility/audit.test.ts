@@ -4,10 +4,10 @@ import type { Report } from "../../agent/audit/report.ts";
 import type { Verdict } from "../../observe/contract.ts";
 import { eventually } from "../support/polling.ts";
 import { asYaml, policy } from "./policies.ts";
-import { CURRENT, MESH_RELEASES } from "./releases.ts";
+import { CURRENT, meshReleasesUpTo } from "./releases.ts";
 import { User } from "./user.ts";
 
-describe.each(MESH_RELEASES)("an agent of release $name", (release) => {
+describe.each(meshReleasesUpTo("bb759c6a"))("an agent of release $name", (release) => {
   it("has its changes recorded, and is named where it provides no evidence", async () => {
     await using user = new User();
     const old = await user.start(release, "old", "--dev");

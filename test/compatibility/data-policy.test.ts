@@ -2,11 +2,11 @@
 import { expect, it } from "vitest";
 import { Fleet, get } from "../support/fleet.ts";
 import { policy } from "./policies.ts";
-import { MESH_RELEASES } from "./releases.ts";
+import { meshReleasesUpTo } from "./releases.ts";
 
 const PATIENT = { timeout: 30_000, interval: 200 };
 
-it.each(MESH_RELEASES)(
+it.each(meshReleasesUpTo("bb759c6a"))(
   "an agent of $name is named, is refused outside the regions, and cannot take over the directory",
   async ({ command }) => {
     await using fleet = new Fleet();

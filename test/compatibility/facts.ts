@@ -14,10 +14,11 @@ export function factsOf(value: unknown, path = ""): string[] {
     return [`${path} is a list`, ...value.flatMap((item) => factsOf(item, `${path}[]`))];
   if (value === null) return [`${path} exists`];
   if (typeof value === "object") {
-    return Object.entries(value).flatMap(([key, field]) => [
-      `${path}.${key} exists`,
-      ...factsOf(field, `${path}.${key}`),
-    ]);
+    return Object.entries(value).flatMap(([key, field]) => {
+      // Which percentiles describe a captured distribution depends on the measured times.
+      const inner = `${path}.${path.endsWith(".time") ? key.replace(/^p[\d.]+$/, "pN") : key}`;
+      return [`${inner} exists`, ...factsOf(field, inner)];
+    });
   }
   const key = path.slice(path.lastIndexOf(".") + 1);
   // The version of an agent changes, unlike that of an instance, and its id is random.

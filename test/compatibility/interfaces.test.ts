@@ -9,8 +9,8 @@ import { CURRENT, RELEASES, REPOSITORY, type Version } from "./releases.ts";
 import { transcribe } from "./session.ts";
 import { User } from "./user.ts";
 
-/** It changes the resolver of the machine. simulator.test.ts runs the others. */
-const NOT_IN_SESSION = /^(?:agent|dns setup|sim .*)$/;
+/** The first three change the machine or a cluster. simulator.test.ts runs the simulator's. */
+const NOT_IN_SESSION = /^(?:dns setup|capture clear|kubernetes uninstall|agent|sim .*)$/;
 /** `grapevine leave` calls it, and it can be called only once. */
 const LEAVE = "POST /v1/leave";
 const TYPES_WITH_MEMBERS = `NodeOptions EmbeddedNode ConnectOptions ActorConnection ActorReferences

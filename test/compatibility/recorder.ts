@@ -10,7 +10,7 @@ import type { User } from "./user.ts";
 
 /** These steps change nothing. */
 const IS_QUERY =
-  /^(?:GET |\/metrics|top|status|members|services|policy get|access suggest|\? check)/;
+  /^(?:GET |\/metrics|top|status|members|services|policy get|policy history|report|access suggest|\? check)/;
 const RETRY_MS = 500;
 /** For a whole session. */
 const RETRIES_MAX = 40;

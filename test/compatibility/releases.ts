@@ -6,6 +6,7 @@ import { CLI } from "../support/fleet.ts";
 const COMMITS = [
   "bdbfbc911542b3f97ce15d95d1941cd3b33ec109",
   "bb759c6aa8792e5dcf87b44050f236841f52d140",
+  "1f3ea542adbfb26148e02a61251be9a2995aea0a",
 ];
 
 export const REPOSITORY = fileURLToPath(new URL("../..", import.meta.url));
@@ -48,6 +49,11 @@ export const CURRENT: Version = {
 export function isSince(release: Version, first: string): boolean {
   const names = RELEASES.map(({ name }) => name);
   return names.indexOf(release.name) >= names.indexOf(first);
+}
+
+/** The named release and those before it that share a mesh with this version. */
+export function meshReleasesUpTo(last: string): readonly Release[] {
+  return MESH_RELEASES.filter((release) => release.name === last || !isSince(release, last));
 }
 
 /** These have policies, revocations, workloads and maintenance, and share a mesh with this version. */

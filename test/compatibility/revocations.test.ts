@@ -1,9 +1,9 @@
 /** An earlier release replaces its list of revocations. The mesh says so, and a merged list repairs it. */
 import { expect, it } from "vitest";
 import { OPERATOR, TrustedHosts, until } from "../system/trusted-hosts.ts";
-import { MESH_RELEASES } from "./releases.ts";
+import { meshReleasesUpTo } from "./releases.ts";
 
-const RELEASE = MESH_RELEASES.at(-1);
+const RELEASE = meshReleasesUpTo("1f3ea542").at(-1);
 const LIST = "revoke ./ca/revocations.json";
 
 it("names the agents that a restored authority makes forget a revocation", async () => {

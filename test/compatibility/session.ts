@@ -21,6 +21,15 @@ const ACTOR_HOST = `const { connect, defineActor } = await import(process.argv[1
   await connect({ socket: process.argv[2], actors });
   process.stdin.resume().on("end", () => process.exit());
   process.stdout.write("ready");`;
+const DURABLE_HOST = `const { connect, defineActor } = await import(process.argv[1]);
+  const create = (ctx) => ({ async add() {
+    await ctx.collection("items").set("book", ++ctx.state.count);
+    ctx.remind("add", { afterMs: 3_600_000 });
+  } });
+  const cart = defineActor("cart", create, { state: () => ({ count: 0 }) });
+  const connection = await connect({ socket: process.argv[2], actors: [cart], store: "actors.db" });
+  await connection.actor(cart, "one").add();
+  await connection.close();`;
 
 /** Other events depend on timing, or are merged if they follow each other closely. */
 const CERTAIN_EVENTS =
@@ -42,6 +51,11 @@ export async function transcribe(
   if (hasPolicies) await observe(session);
   await useActors(session, release);
   if (hasPolicies) await administer(session);
+  if (isSince(release, "1f3ea542")) {
+    await audit(session);
+    await certify(session);
+    await inspectStore(session);
+  }
   await end(session, hasPolicies);
   return session.notes;
 }
@@ -230,6 +244,69 @@ async function administer(session: Recorder): Promise<void> {
     "maintenance on ttl --instance one --reason test",
     "maintenance off ttl",
     "ca issue --ca ca --renew b.id -o renewed.id",
+  );
+}
+
+async function audit(session: Recorder): Promise<void> {
+  const limit = "kind=RateLimit&namespace=shop&name=web";
+  await session.commands(
+    "? policy diff -f policies.yaml",
+    "policy history ratelimit/web --namespace shop",
+    "policy rollback ratelimit/web --namespace shop",
+    "audit publish",
+    "audit verify",
+    "report",
+    "capture list",
+    "sim capture -o captured.yaml",
+  );
+  await session.requests(
+    `GET /v1/policies/history?group=grapevine.dev&${limit}`,
+    "GET /v1/mesh/policies",
+    `GET /v1/mesh/policy?${limit}`,
+    "GET /v1/mesh/profile",
+    "GET /v1/capture",
+    "POST /v1/audit/heads",
+    "GET /v1/audit/heads/a",
+    "GET /v1/audit/verification",
+    "GET /v1/report?namespace=shop&days=1",
+    'POST /v1/requirements/check {"version": 1, "rules": [{"rule": "egress-denied"}]}',
+  );
+}
+
+async function certify(session: Recorder): Promise<void> {
+  await session.commands(
+    "identity request --name a -o a.req",
+    "ca sign a.req --ca ca --zone north --region eu --any-service --policies */* --observe */* --issuer * -o a.crt",
+    "identity install a.crt",
+    "identity export --all -o fleet.crt",
+    "ca renew fleet.crt -o renewed.crt",
+    "ca invite --name c --join $B --services shop/* -o c.invite",
+    "ca list --all",
+    "ca init other --trust-domain example.net",
+    "ca rotate --ca other",
+  );
+  await session.requests(
+    "GET /v1/certificates?of=all",
+    'POST /v1/certificates/request {"name": "a"}',
+    'POST /v1/certificates {"histories": [], "certificates": []}',
+  );
+}
+
+async function inspectStore(session: Recorder): Promise<void> {
+  await session.commands("store init");
+  const args = [session.client.sdk, session.a.socket];
+  const host = await session.user.node(["--input-type=module", "--eval", DURABLE_HOST, ...args]);
+  if (host.code !== 0) throw new Error(host.stderr);
+  await session.commands(
+    "store list",
+    "store list cart",
+    "store get cart/one",
+    "store messages cart",
+    "store retry --parked",
+    "store backup backup.db",
+    "store erase cart/one",
+    "store move backup.db moved.db",
+    "store unseal --store backup.db",
   );
 }
 

@@ -5,7 +5,7 @@ import { describe, expect, it } from "vitest";
 import { parsePlan } from "../../sim/plans/plan.ts";
 import { evaluate } from "./declarations.ts";
 import { factsOf, missingIn } from "./facts.ts";
-import { CURRENT, RELEASES, urlOf, type Version } from "./releases.ts";
+import { CURRENT, isSince, RELEASES, urlOf, type Version } from "./releases.ts";
 import { User } from "./user.ts";
 
 const RENAMED = /"(road|gossipFanout|gossipIntervalMs)"/g;
@@ -43,9 +43,18 @@ describe.each(RELEASES)("the simulator of release $name", (release) => {
         `sim replay ${release.name}.trace -o ${version.name}.html`,
         "sim farm --seeds 1 --first 2 --profile crash --nodes 3 --minutes 1 --workers 1 --out failures",
       ];
+      if (isSince(release, "1f3ea542")) {
+        const shop = join(release.folder, "examples/shop");
+        steps.push(
+          "sim trust --seeds 1",
+          `sim check ${shop}/mesh.yaml ${shop}/scenarios.yaml --seeds 1 --workers 1`,
+        );
+      }
       const facts: string[] = [];
       for (const [at, step] of steps.entries()) {
-        const { json } = await user.must(version, `${step} --json`);
+        const { code, json, stderr } = await user.run(version, `${step} --json`);
+        // One of the example's scenarios is meant to miss its expectation.
+        expect(code, `${step}: ${stderr}`).toBe(step.startsWith("sim check") ? 1 : 0);
         // Below the second level, keys name what happened to occur in the run.
         facts.push(...factsOf(json, `step${at}`).filter((fact) => fact.split(".").length <= 2));
       }
