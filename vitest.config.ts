@@ -29,6 +29,7 @@ function project(name: string, folder: string, groupOrder: number, options: Opti
     pool: "forks",
     testTimeout: 120_000,
     hookTimeout: 120_000,
+    expect: { poll: { timeout: 20_000 } },
     sequence: { groupOrder },
     ...options,
   };

@@ -12,7 +12,7 @@ import { type Plan, type PlanEvent, withoutWire } from "../../sim/plans/plan.ts"
 const REAL_NODES_MAX = 32;
 const REAL_MINUTES_MAX = 60;
 const AGENT_BYTES = 120 * 1024 * 1024;
-/** The version of agents built from this source. */
+/** The version with which simulated agents begin, so that a restart is no upgrade. */
 const VERSION = "0.1.0";
 
 export interface RealPlan {

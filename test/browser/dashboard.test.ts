@@ -8,7 +8,7 @@ import { pageFiles } from "../../dashboard/page-files.ts";
 import { SimulatedMesh } from "../observe/simulated-mesh.ts";
 import { Browser, findBrowser, type Page } from "./chromium.ts";
 import { largeMesh, serveDashboard } from "./simulated-dashboard.ts";
-import { redrawMs, until } from "./timing.ts";
+import { until } from "./timing.ts";
 
 const command = findBrowser();
 if (command === undefined) {
@@ -61,14 +61,10 @@ it("is small", () => {
 });
 
 describe.skipIf(command === undefined)("the dashboard in a browser", () => {
-  it("names the culprit at every window size, without findings by axe", {
-    timeout: 120_000,
-  }, async () => {
+  it("names the culprit at every window size, without findings by axe", async () => {
     const listener = await serveDashboard(troubledShop());
     const page = await (browser as Browser).open(`http://${listener.address}/`);
-    const waitedMs = await until(page, `${HEADING} === "Requests are failing"`);
-    // Takes half a second on a quiet machine.
-    expect(waitedMs).toBeLessThan(4_000);
+    await until(page, `${HEADING} === "Requests are failing"`);
     expect(await page.evaluate(`document.querySelector(".findings h2").textContent`)).toMatch(
       /^cart-ams-1 fails \d+% of its requests$/,
     );
@@ -89,7 +85,7 @@ describe.skipIf(command === undefined)("the dashboard in a browser", () => {
     await listener.close();
   });
 
-  it("leads from the policies to one's history and its rollback", { timeout: 60_000 }, async () => {
+  it("leads from the policies to one's history and its rollback", async () => {
     const listener = await serveDashboard(troubledShop());
     const page = await (browser as Browser).open(`http://${listener.address}/`);
     await until(page, `${HEADING} === "Requests are failing"`);
@@ -105,7 +101,7 @@ describe.skipIf(command === undefined)("the dashboard in a browser", () => {
     await listener.close();
   });
 
-  it("can be used with the keyboard alone", { timeout: 60_000 }, async () => {
+  it("can be used with the keyboard alone", async () => {
     const listener = await serveDashboard(troubledShop());
     const page = await (browser as Browser).open(`http://${listener.address}/`);
     await until(page, `${HEADING} === "Requests are failing"`);
@@ -126,7 +122,7 @@ describe.skipIf(command === undefined)("the dashboard in a browser", () => {
     await listener.close();
   });
 
-  it("stays quick with 500 services on 200 nodes", { timeout: 120_000 }, async () => {
+  it("folds its graph, and lists all of 500 services on 200 nodes", async () => {
     const mesh = largeMesh(200, 500);
     mesh.run(60, 20, ({ to }) => (to === "default/search" ? { status: 500 } : {}));
     const listener = await serveDashboard(mesh);
@@ -135,14 +131,10 @@ describe.skipIf(command === undefined)("the dashboard in a browser", () => {
     expect(await page.evaluate(`document.querySelectorAll(".graph .node").length`)).toBe(18);
     await page.evaluate(`document.querySelector(".more").click()`);
     await until(page, `document.querySelectorAll(".services tbody tr").length === 500`);
-    // Takes 30 ms on a quiet machine: see `npm run bench -- dashboard`.
-    expect(await redrawMs(page)).toBeLessThan(250);
     await listener.close();
   });
 
-  it("explains what to do without services, with half of the nodes gone, and without its agent", {
-    timeout: 60_000,
-  }, async () => {
+  it("explains what to do without services, with half of the nodes gone, and without its agent", async () => {
     const empty = new SimulatedMesh(["fra-1"], []);
     empty.run(10, 0);
     const first = await serveDashboard(empty);

@@ -39,7 +39,7 @@ describe("completion", () => {
   });
 
   // Starts four processes, which takes long on a busy machine.
-  it("works in bash, even after an equals sign", { timeout: 120_000 }, async () => {
+  it("works in bash, even after an equals sign", async () => {
     const cli = fileURLToPath(new URL("../../cli/grapevine.js", import.meta.url));
     const words = async (line: string) => {
       const script = `

@@ -18,9 +18,7 @@ const network = { ...drawn.network, sameZone: slow, otherZone: slow };
 const failing = { ...drawn, joinMs: 1_000, convergeMs: 0, network, events: [down] };
 
 describe("sim run", () => {
-  it("prints the documented report, the same each time", {
-    timeout: 60_000,
-  }, async () => {
+  it("prints the documented report, the same each time", async () => {
     const args = "run --profile crash --nodes 4 --seed 9 --minutes 0.2 --json";
     const { code, out } = await sim(args);
     expect(code).toBe(0);
@@ -32,7 +30,7 @@ describe("sim run", () => {
     expect(JSON.parse((await sim(args)).out).hash).toBe(report.hash);
   });
 
-  it("exits with 1, names the disagreement, and shrinks", { timeout: 60_000 }, async () => {
+  it("exits with 1, names the disagreement, and shrinks", async () => {
     writeFileSync(join(folder, "failing.json"), JSON.stringify(failing));
     const run = await sim("run failing.json --trace failing.trace --json");
     expect(run.code).toBe(1);
@@ -88,7 +86,7 @@ describe("an output that is not writable", () => {
 });
 
 describe("sim farm", () => {
-  it("runs seeds over all profiles and summarizes them", { timeout: 120_000 }, async () => {
+  it("runs seeds over all profiles and summarizes them", async () => {
     const { code, out } = await sim("farm --seeds 2 --nodes 4 --minutes 0.1 --workers 1 --json");
     expect(code).toBe(0);
     expect(JSON.parse(out)).toMatchObject({ seeds: 2, skipped: 0, failures: [] });

@@ -107,8 +107,9 @@ describe("actors at the local socket", () => {
 
     const stuck = fromA.actor(Counter, keyIn(seen, onB)).slowly(5_000);
     const ended = stuck.catch((error: unknown) => error);
-    await fromA.actor(Counter, keyIn(seen, onA)).add(0);
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    // Calls to one host travel in order, so the answer to a later one shows that it has arrived.
+    const otherKey = keyIn(new Map([...seen].reverse()), onB);
+    await fromA.actor(Counter, otherKey).add(0);
     onB.child.kill("SIGKILL");
     expect(await ended).toMatchObject({ executed: "unknown" });
     await hostsSeen(fleet, a, 1);

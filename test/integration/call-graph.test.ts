@@ -56,7 +56,7 @@ beforeAll(async () => {
   await start(a, "cart", "stock");
   await start(b, "cart", "stock");
   await start(a, "web", "cart", "cart", "stock");
-}, 60_000);
+});
 
 afterAll(async () => {
   for (const { child } of services) child.kill();
@@ -92,7 +92,7 @@ it.skipIf(process.platform !== "linux")(
   },
 );
 
-it("names a program by the user in the URL of its proxy", { timeout: 60_000 }, async () => {
+it("names a program by the user in the URL of its proxy", async () => {
   const authorization = `Basic ${Buffer.from("shop.nightly-report:").toString("base64")}`;
   const ask = () => get(a, "http://cart.mesh/", { "proxy-authorization": authorization });
   await eventually("the cart answers", 10_000, ask, ({ status }) => status === 200);

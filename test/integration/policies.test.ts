@@ -95,9 +95,7 @@ describe("policies", () => {
   it("survive a restart", async () => {
     const [first, , last] = agents as [AgentProcess, AgentProcess, AgentProcess];
     // What an agent learns from others is written once per second.
-    await expect
-      .poll(() => storedPolicies(last) === storedPolicies(first), { timeout: 5_000 })
-      .toBe(true);
+    await expect.poll(() => storedPolicies(last) === storedPolicies(first)).toBe(true);
     last.child.kill("SIGKILL");
     await last.exited;
     const again = await fleet.agent("other", { dataDir: last.dataDir });

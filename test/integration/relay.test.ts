@@ -69,7 +69,7 @@ describe.runIf(process.platform === "linux" && !isMissing("curl"))("a relay", ()
       using relay = await openRelay(`http://shop.job:x@127.0.0.1:${port}`, () => {}, outside);
       const curl = ["-s", "-m", "0.5", "--noproxy", "", "-x", relay.url, "http://one.mesh/"];
       await promisify(execFile)("curl", curl).catch(() => {});
-      await expect.poll(() => reasons.join(), { timeout: 20_000 }).toMatch(/EPIPE|ECONNRESET/);
+      await expect.poll(() => reasons.join()).toMatch(/EPIPE|ECONNRESET/);
       agentLike.close();
     },
   );

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { WebSocket } from "ws";
 import { type Answer, Fleet, get } from "../support/fleet.ts";
-import { eventually } from "../support/polling.ts";
+import { eventually, until } from "../support/polling.ts";
 import { latencyMs, offer, pair, raw, served } from "./service-under-pressure.ts";
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -129,11 +129,12 @@ describe("an agent that the system stops for 5 s", () => {
       const answer = get(a, `http://web.mesh${path}`).catch(() => undefined);
       outcomes.push(answer.then((value) => ({ path, answer: value })));
     }, 20);
-    await sleep(500);
+    await until(() => written.size >= 25);
     b.child.kill("SIGSTOP");
     await sleep(5_000);
     b.child.kill("SIGCONT");
-    await sleep(1_500);
+    const atResume = serial;
+    await until(() => [...written].some((path) => Number(path.slice(1)) > atResume + 25));
     clearInterval(timer);
     for (const { path, answer } of await Promise.all(outcomes)) {
       expect(answer).toBeDefined();
@@ -174,7 +175,7 @@ describe("an instance that returns only errors", () => {
     stream.on("message", (data) => events.push(JSON.parse(String(data))));
     await once(stream, "open");
     const statuses = new Set<number>();
-    const until = (type: string) =>
+    const announced = (type: string) =>
       eventually(
         type,
         15_000,
@@ -186,9 +187,9 @@ describe("an instance that returns only errors", () => {
         },
         (types) => types.includes(type),
       );
-    await until("breaker.open");
+    await announced("breaker.open");
     isSick = false;
-    await until("breaker.closed");
+    await announced("breaker.closed");
     stream.terminate();
     expect([...statuses]).toEqual([200]);
     expect(events.map(({ type }) => type)).toEqual([

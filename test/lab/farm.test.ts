@@ -8,7 +8,7 @@ const directory = mkdtempSync(join(tmpdir(), "grapevine-farm-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 describe("a farm that runs until a failure", () => {
-  it("does not wait for the other runs", { timeout: 60_000 }, async () => {
+  it("does not wait for the other runs", async () => {
     const choice = { profile: "crash", seed: 1 };
     const endless = { ...choice, nodes: 12, minutes: 10_000 };
     const failing = { ...choice, nodes: 0, minutes: 1 };

@@ -4,9 +4,7 @@ import { withoutAmbient } from "../../lab/ambient.ts";
 import { createKeyRing } from "../../lab/keys.ts";
 import { runTrust } from "../../sim/trust/run.ts";
 
-it("a run of enrolment and rotation violates nothing, and is the same each time", {
-  timeout: 120_000,
-}, () => {
+it("a run of enrolment and rotation violates nothing, and is the same each time", () => {
   const [first, second] = [1, 1].map((seed) =>
     withoutAmbient(() => runTrust(seed, createKeyRing())),
   );

@@ -93,7 +93,7 @@ describe("a run on sockets", () => {
     ],
   };
 
-  it("meets every quirk and fault without harm, and is repeatable", { timeout: 60_000 }, () => {
+  it("meets every quirk and fault without harm, and is repeatable", () => {
     const { report, judged } = runPlan(plan);
     expect(report.violations).toEqual([]);
     const marks = [...QUIRKS, "request upstream_reset", "a request was retried"];

@@ -38,8 +38,6 @@ export interface CommandResult {
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
-  /** From its last output on standard error to its exit. */
-  readonly lingeredMs: number;
 }
 
 export class Fleet implements AsyncDisposable {
@@ -132,13 +130,9 @@ export class Fleet implements AsyncDisposable {
       ...(agent === undefined ? {} : { GRAPEVINE_SOCKET: agent.socket }),
       ...env,
     });
-    let saidAt = performance.now();
-    launched.child.stderr?.on("data", () => {
-      saidAt = performance.now();
-    });
     const code = await launched.closed;
     const { stdout, stderr } = launched;
-    return { code, stdout, stderr, lingeredMs: performance.now() - saidAt };
+    return { code, stdout, stderr };
   }
 
   /** GET (or another method) on an agent's local API; the parsed body. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { beforeAll, expect, it } from "vitest";
 import { connect, defineActor, withOptions } from "../../index.ts";
-import { MESH_RELEASES } from "../compatibility/releases.ts";
+import { meshReleasesUpTo } from "../compatibility/releases.ts";
 import { setup as buildReleases } from "../compatibility/setup/main.ts";
 import { Prometheus, shippedAlerts } from "../integration/prometheus.ts";
 import { isMissing } from "../programs/programs.ts";
@@ -228,7 +228,7 @@ const CASES: Readonly<Record<string, Case>> = {
       }
       await hosts.start("new", "--identity new.id", scene.env);
       const args = `--identity old.id --join ${hosts.addressOf("new")}`;
-      await hosts.start("old", args, {}, MESH_RELEASES.at(-1)?.command);
+      await hosts.start("old", args, {}, meshReleasesUpTo("1f3ea542").at(-1)?.command);
       hosts.copy("ca", "backup");
       for (const name of ["one", "two"]) {
         hosts.copy("backup", "ca");

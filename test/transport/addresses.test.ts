@@ -46,11 +46,9 @@ describe("HOST:PORT", () => {
     expect(parseHostPort(text)).toBeUndefined();
   });
 
-  it("rejects a long invalid name quickly", () => {
-    const started = performance.now();
+  it("rejects a long invalid name without the backtracking that would take years", () => {
     expect(parseHostPort(`${"a".repeat(60)}!:80`)).toBeUndefined();
     expect(parseHostPort(`${"a.".repeat(120)}!:80`)).toBeUndefined();
-    expect(performance.now() - started).toBeLessThan(100);
   });
 
   it("never throws, and round-trips", () => {

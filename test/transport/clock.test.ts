@@ -36,9 +36,8 @@ describe("the event loop's delay", () => {
     await new Promise((resolve) => setTimeout(resolve, 15));
     const end = performance.now() + 150;
     while (performance.now() < end);
-    await new Promise((resolve) => setTimeout(resolve, 30));
+    await expect.poll(() => Math.max(...delays)).toBeGreaterThan(80);
     monitor.stop();
-    expect(Math.max(...delays)).toBeGreaterThan(80);
   });
 });
 

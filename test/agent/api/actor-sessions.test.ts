@@ -311,9 +311,7 @@ describe("what a program is told", () => {
         .actor(Sink, "k")
         .count()
         .catch(() => Number.NaN);
-    await expect
-      .poll(async () => (await count()) + problems.length, { timeout: 20_000 })
-      .toBe(3_000);
+    await expect.poll(async () => (await count()) + problems.length).toBe(3_000);
     expect(problems[0]).toMatch(/one-way call of note on sink\/k is lost: 1000 messages wait/);
   });
 
@@ -321,7 +319,7 @@ describe("what a program is told", () => {
     await using host = await connect({ socket: agent.path, actors: [Sink], onProblem });
     host.actor(Sink, "k")[withOptions](patiently)[tell].fail();
     await expect
-      .poll(() => problems, { timeout: 20_000 })
+      .poll(() => problems)
       .toEqual(["the one-way call of fail on sink/k threw RangeError: too much"]);
   });
 
@@ -331,7 +329,7 @@ describe("what a program is told", () => {
     let key = 0;
     const explanation = () =>
       host.actor(Sink, `${++key}`)[withOptions]({ timeoutMs: 50 }).hang().catch(String);
-    await expect.poll(explanation, { timeout: 20_000 }).toMatch(/hang has been running for \d+ ms/);
+    await expect.poll(explanation).toMatch(/hang has been running for \d+ ms/);
     // Closing would wait for the turns that hang.
     await agent.sessions.close();
   });
@@ -397,15 +395,14 @@ describe("a call that an actor makes", () => {
     await using host = await connect({ socket: agent.path, actors: [Nested] });
     const outer = host.actor(Nested, "outer")[withOptions]({ timeoutMs: 200 });
     await expect(outer.call()).rejects.toMatchObject({ short: "deadline_exceeded" });
-    await new Promise((resolve) => setTimeout(resolve, SLOW_MS));
-    expect(ends).toEqual(["deadline_exceeded"]);
+    await expect.poll(() => ends).toEqual(["deadline_exceeded"]);
   });
 
   it("keeps a longer timeout of its own", async () => {
     await using host = await connect({ socket: agent.path, actors: [Nested] });
     const outer = host.actor(Nested, "outer")[withOptions]({ timeoutMs: 200 });
     await expect(outer.call(5_000)).rejects.toMatchObject({ short: "deadline_exceeded" });
-    await expect.poll(() => ends, { timeout: 5_000 }).toEqual(["answered"]);
+    await expect.poll(() => ends).toEqual(["answered"]);
   });
 
   it("has its own deadline if no caller waits for it: in timers and one-way calls", async () => {
@@ -413,8 +410,7 @@ describe("a call that an actor makes", () => {
     const outer = host.actor(Nested, "outer")[withOptions]({ timeoutMs: 200 });
     await outer.callLater();
     host.actor(Nested, "other")[withOptions]({ timeoutMs: 200 })[tell].call();
-    await new Promise((resolve) => setTimeout(resolve, 3 * SLOW_MS));
-    expect(ends).toEqual(["answered", "answered"]);
+    await expect.poll(() => ends).toEqual(["answered", "answered"]);
   });
 });
 

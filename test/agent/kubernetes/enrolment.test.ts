@@ -13,6 +13,7 @@ import type { Credentials } from "../../../membership/trust/credentials.ts";
 import type { TrustLoop } from "../../../membership/trust/trust-loop.ts";
 import { HostFiles } from "../../../transport/identity/host-files.ts";
 import { KeySigner, newSeed } from "../../../transport/identity/signing.ts";
+import { until } from "../../support/polling.ts";
 import { json, type Step, scriptedServer } from "../../transport/kubernetes/scripted-server.ts";
 
 test("every node has two names of its own, and neither is a bridge's", () => {
@@ -66,7 +67,7 @@ test("a node with a valid certificate starts while the API server is down, and c
   const other = new KeySigner(newSeed());
   const { onNewRoot } = await restart(json({}, 503), json({}, 503), publishing(other));
   expect(onNewRoot).not.toHaveBeenCalled();
-  await vi.waitFor(() => expect(onNewRoot).toHaveBeenCalledOnce(), { timeout: 20_000 });
+  await until(() => expect(onNewRoot).toHaveBeenCalledOnce());
 });
 
 test("a node does not start with a stored certificate before a new installation has a root", async () => {
@@ -92,6 +93,6 @@ test("a node renews until its certificate covers its pods", async () => {
   });
   onTestFinished(() => rights.stop());
   rights.require({ workloads: ["shop/web"], services: [] });
-  await vi.waitFor(() => expect(seen).toEqual([false, true]), { timeout: 20_000 });
+  await until(() => expect(seen).toEqual([false, true]));
   expect(renewNow).toHaveBeenCalledTimes(2);
 });

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Reconciler } from "../../../agent/kubernetes/reconciler.ts";
+import { until } from "../../support/polling.ts";
 
 test("requests during a run cause one more run", async () => {
   let runs = 0;
@@ -12,7 +13,7 @@ test("requests during a run cause one more run", async () => {
   );
   reconciler.request();
   reconciler.request();
-  await vi.waitFor(() => expect(runs).toBe(2));
+  await until(() => expect(runs).toBe(2));
   await reconciler.stop();
   expect(runs).toBe(2);
 });
@@ -26,7 +27,7 @@ test("a failed run is repeated, and reported once", async () => {
   };
   const reconciler = new Reconciler(job, ({ message }) => errors.push(message));
   reconciler.request();
-  await vi.waitFor(() => expect(runs).toBe(3), { timeout: 20_000 });
+  await until(() => expect(runs).toBe(3));
   await reconciler.stop();
   expect([errors, reconciler.problem]).toEqual([["down"], ""]);
 });

@@ -68,7 +68,7 @@ describe("a forward", () => {
     expect(await forwards.restore()).toEqual([expect.stringContaining("in use")]);
     expect(forwards.list()).toEqual([{ ...FORWARD, problem: expect.stringContaining("in use") }]);
     isTaken = false;
-    await expect.poll(() => forwards.list(), { timeout: 5_000 }).toEqual([FORWARD]);
+    await expect.poll(() => forwards.list()).toEqual([FORWARD]);
   });
 
   it("is closed again if it cannot be stored", async () => {

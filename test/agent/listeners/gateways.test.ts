@@ -126,7 +126,7 @@ it("listens as soon as another program has left its port, and says so until then
     .join();
   expect(gateways.closedPorts(gateway)).toEqual([expect.stringContaining("EADDRINUSE")]);
   other.close();
-  await expect.poll(() => gateways.closedPorts(gateway), { timeout: 5_000 }).toEqual([]);
+  await expect.poll(() => gateways.closedPorts(gateway)).toEqual([]);
   expect(await ask()).toBe(404);
 });
 
@@ -138,6 +138,6 @@ it("does not take a port from names again while another program still has it", a
   await gateways.update();
   expect(claims).toEqual([[port], []]);
   other.close();
-  await expect.poll(() => ask().catch(() => "closed"), { timeout: 5_000 }).toBe(404);
+  await expect.poll(() => ask().catch(() => "closed")).toBe(404);
   expect(claims.at(-1)).toEqual([port]);
 });

@@ -332,5 +332,5 @@ it("does without DNS, with a warning, if nobody asked for it and its port is tak
   await start({ dns: { ...dns, isOptional: true }, warn: (text) => warnings.push(text) });
   expect([names.address, warnings]).toEqual(["off", [expect.stringContaining("--dns")]]);
   await closeLast();
-  await expect.poll(() => names.address, { timeout: 5_000 }).toBe(`127.0.0.1:${dns.port}`);
+  await expect.poll(() => names.address).toBe(`127.0.0.1:${dns.port}`);
 });

@@ -76,7 +76,7 @@ describe.skipIf(isMissing("openssl"))("certificates in policies", () => {
     issue("ca-soon", "upper", -400, 20);
     issue("ca-early", "upper", 5, 700);
     issue("leaf", "ca", -1, 89);
-  }, 60_000);
+  });
 
   it.each([
     ["leaf ca upper", undefined, ""],

@@ -44,7 +44,7 @@ const until = async (check: () => void) =>
       clock.advance(1_000);
       check();
     },
-    { interval: 5 },
+    { interval: 5, timeout: 20_000 },
   );
 let server: Server;
 afterEach(() => server.close());

@@ -2,7 +2,7 @@
 import * as http from "node:http";
 import { describe, expect, it } from "vitest";
 import { type AgentProcess, type Answer, Fleet, get } from "../../support/fleet.ts";
-import { eventually } from "../../support/polling.ts";
+import { eventually, until } from "../../support/polling.ts";
 
 interface MemberRow {
   readonly name: string;
@@ -11,6 +11,8 @@ interface MemberRow {
   readonly epoch: number;
 }
 
+/** A machine that falls behind the rate must not be overloaded: the mesh would rightly shed load. */
+const IN_FLIGHT_MAX = 12;
 const RATE_PER_SECOND = 500;
 
 async function meshOf(fleet: Fleet, names: readonly string[]): Promise<AgentProcess[]> {
@@ -54,21 +56,32 @@ async function reaches(agent: AgentProcess, url: string, by: readonly string[]):
 }
 
 /** Sends GETs at a steady rate without retries; `stop` returns all outcomes. */
-function load(agent: AgentProcess, url: string): () => Promise<(Answer | Error)[]> {
-  const connections = new http.Agent({ keepAlive: true, maxSockets: 64 });
+function load(agent: AgentProcess, url: string) {
+  const connections = new http.Agent({ keepAlive: true });
+  let inFlight = 0;
   const pending: Promise<Answer | Error>[] = [];
   const startedAt = performance.now();
   const timer = setInterval(() => {
     const due = ((performance.now() - startedAt) / 1_000) * RATE_PER_SECOND;
-    while (pending.length < due) {
-      pending.push(get(agent, url, {}, connections).catch((error: Error) => error));
+    while (pending.length < due && inFlight < IN_FLIGHT_MAX) {
+      inFlight += 1;
+      const outcome = get(agent, url, {}, connections).catch((error: Error) => error);
+      pending.push(outcome.finally(() => inFlight--));
     }
   }, 2);
-  return async () => {
-    clearInterval(timer);
-    const outcomes = await Promise.all(pending);
-    connections.destroy();
-    return outcomes;
+  return {
+    /** Resolves once this many further requests have their outcomes. */
+    async answered(count: number): Promise<void> {
+      const total = pending.length + count;
+      await until(() => pending.length >= total);
+      await Promise.all(pending.slice(0, total));
+    },
+    async stop(): Promise<(Answer | Error)[]> {
+      clearInterval(timer);
+      const outcomes = await Promise.all(pending);
+      connections.destroy();
+      return outcomes;
+    },
   };
 }
 
@@ -95,11 +108,11 @@ describe("an agent that is killed", () => {
     await offer(fleet, b, "web");
     await offer(fleet, c, "web");
     await reaches(a, "http://web.mesh/", ["b", "c"]);
-    const stop = load(a, "http://web.mesh/");
-    await pause(500);
+    const { answered, stop } = load(a, "http://web.mesh/");
+    await answered(250);
     c.child.kill("SIGKILL");
     await Promise.all([a, b].map((agent) => sees(fleet, agent, "dead", 1)));
-    await pause(300);
+    await answered(150);
     const outcomes = await stop();
     expect(failures(outcomes)).toEqual([]);
     expect(outcomes.length).toBeGreaterThan(300);
@@ -122,12 +135,12 @@ describe("an agent that leaves under load", () => {
     await offer(fleet, b, "web");
     await offer(fleet, c, "web");
     await reaches(a, "http://web.mesh/", ["b", "c"]);
-    const stop = load(a, "http://web.mesh/");
-    await pause(700);
+    const { answered, stop } = load(a, "http://web.mesh/");
+    await answered(350);
     c.child.kill("SIGTERM");
     expect(await c.exited).toBe(0);
     await sees(fleet, a, "left", 1);
-    await pause(300);
+    await answered(150);
     const outcomes = await stop();
     expect(failures(outcomes)).toEqual([]);
     expect(outcomes.length).toBeGreaterThan(300);
@@ -178,8 +191,8 @@ describe("an agent that leaves under the load of its own clients", () => {
     const [a, b] = (await meshOf(fleet, ["a", "b"])) as [AgentProcess, AgentProcess];
     await offer(fleet, b, "web");
     await reaches(a, "http://web.mesh/", ["b"]);
-    const stop = load(a, "http://web.mesh/");
-    await pause(500);
+    const { answered, stop } = load(a, "http://web.mesh/");
+    await answered(250);
     a.child.kill("SIGTERM");
     expect(await a.exited).toBe(0);
     const outcomes = await stop();
@@ -224,11 +237,11 @@ describe("an instance that is killed", () => {
     const { port } = server.address() as { port: number };
     await fleet.api(b, "PUT", "/v1/services/default/web/b", { ports: [{ port }] });
     await reaches(a, "http://web.mesh/", ["a", "b"]);
-    const stop = load(a, "http://web.mesh/");
-    await pause(500);
+    const { answered, stop } = load(a, "http://web.mesh/");
+    await answered(250);
     server.closeAllConnections();
     server.close();
-    await pause(500);
+    await answered(250);
     expect(failures(await stop())).toEqual([]);
   });
 });

@@ -23,30 +23,25 @@ describe("an agent that cannot start", () => {
     ["--http-proxy", () => a.proxy],
     ["--admin", () => a.admin],
     ["--socket", () => a.socket],
-  ])(
-    "because %s is taken exits immediately and never becomes a member",
-    async (flag, taken) => {
-      const addresses: Record<string, string> = {
-        "--data-dir": `${fleet.directory}/refused`,
-        "--socket": `${fleet.directory}/refused.sock`,
-        "--bind": "127.0.0.1:0",
-        "--link-bind": "127.0.0.1:0",
-        "--http-proxy": "127.0.0.1:0",
-        "--admin": "127.0.0.1:0",
-        [flag]: taken(),
-      };
-      const args = ["agent", "--dev", "--name", "refused", "--join", a.bind];
-      const { code, stderr, lingeredMs } = await fleet.command(undefined, [
-        ...args,
-        ...Object.entries(addresses).flat(),
-      ]);
-      expect(stderr).toContain(taken());
-      expect(code).toBe(1);
-      expect(lingeredMs).toBeLessThan(900);
-      expect((await membersOf(a)).map(({ name }) => name)).not.toContain("refused");
-    },
-    10_000,
-  );
+  ])("because %s is taken exits immediately and never becomes a member", async (flag, taken) => {
+    const addresses: Record<string, string> = {
+      "--data-dir": `${fleet.directory}/refused`,
+      "--socket": `${fleet.directory}/refused.sock`,
+      "--bind": "127.0.0.1:0",
+      "--link-bind": "127.0.0.1:0",
+      "--http-proxy": "127.0.0.1:0",
+      "--admin": "127.0.0.1:0",
+      [flag]: taken(),
+    };
+    const args = ["agent", "--dev", "--name", "refused", "--join", a.bind];
+    // It must not wait for timers that libraries leave behind. This one would keep it forever.
+    const env = { NODE_OPTIONS: "--import=data:text/javascript,setInterval(()=>{},1000)" };
+    const flags = Object.entries(addresses).flat();
+    const { code, stderr } = await fleet.command(undefined, [...args, ...flags], env);
+    expect(stderr).toContain(taken());
+    expect(code).toBe(1);
+    expect((await membersOf(a)).map(({ name }) => name)).not.toContain("refused");
+  });
 });
 
 describe("agent --check", () => {

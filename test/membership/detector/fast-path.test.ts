@@ -14,7 +14,7 @@ it.each([
   ["partition", 1],
   ["gray", 1],
   ["byzantine", 4],
-])("changes no event of a run with faults (%s)", { timeout: 120_000 }, (profile, seed) => {
+])("changes no event of a run with faults (%s)", (profile, seed) => {
   const plan = drawPlan({ profile, seed, nodes: 8, minutes: 0.7 });
   const fast = vi.spyOn(Membership.prototype, "onCalmPacket");
   const { report } = runPlan(plan);

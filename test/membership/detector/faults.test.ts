@@ -278,7 +278,7 @@ describe("one-way faults", () => {
 });
 
 describe("loss", () => {
-  it("of 1% for an hour leaves all members alive", { timeout: 60_000 }, () => {
+  it("of 1% for an hour leaves all members alive", () => {
     const { network, hosts } = joined(16);
     network.loss = 0.01;
     network.run(3_600_000);

@@ -28,9 +28,7 @@ describe("joining", () => {
 });
 
 describe("five hundred members", () => {
-  it("find each other immediately through one seed, without work per other member", {
-    timeout: 120_000,
-  }, () => {
+  it("find each other immediately through one seed, without work per other member", () => {
     const count = 500;
     const network = new Network({ seed: 5, isRegistryShared: true });
     const hosts = network.addCluster(count);

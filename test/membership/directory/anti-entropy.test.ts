@@ -100,7 +100,7 @@ describe("anti-entropy alone", () => {
       ),
       { numRuns: 4 },
     );
-  }, 30_000);
+  });
 
   it("costs next to nothing while all are equal", () => {
     const mesh = meshOf(8, 3, CALM);

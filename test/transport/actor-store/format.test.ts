@@ -36,7 +36,7 @@ it("a file of format 1 opens with its state, entries, receipts, messages and rem
   expect(await fixture.call("box", "k", "read")).toEqual([STATE, [["tea", 2n]]]);
   expect(await fixture.start("box", "k", "fill", [1n], 5_000, "first").result).toBe("filled");
   fixture.clock.advance(250);
-  await expect.poll(() => notes.toSorted(), { timeout: 20_000 }).toEqual(["message", "reminder"]);
+  await expect.poll(() => notes.toSorted()).toEqual(["message", "reminder"]);
   fixture.host.stop();
 });
 

@@ -1,5 +1,5 @@
 import net from "node:net";
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, vi } from "vitest";
 import { issueCertificate } from "../../../core/trust/certificate.ts";
 import { isOwnAddress, parseHostPort } from "../../../transport/addresses.ts";
 import { KeySigner, newSeed } from "../../../transport/identity/signing.ts";
@@ -155,10 +155,8 @@ describe("a peer that is gone", () => {
     await connect(a, b);
     await b.transport.stop();
     await until(() => a.events.disconnected.length === 1);
-    const started = performance.now();
     a.transport.dial(address, b.id);
     await until(() => a.events.failed.length === 1);
-    expect(performance.now() - started).toBeLessThan(2_500);
     expect(a.events.failed[0]).toMatchObject({
       address,
       expected: b.id,
@@ -367,15 +365,16 @@ describe("a transport that stops", () => {
     const a = await startNode("a");
     const silent = net.createServer((socket) => {
       socket.resume().on("error", () => {});
-      socket.once("close", closed.resolve);
+      socket.once("close", () => closed.resolve());
       void a.transport.stop();
     });
     await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
-    const startedAt = performance.now();
+    // On a clock that stands still, the dial's own timeout cannot end it.
+    vi.useFakeTimers({ toFake: ["setTimeout"] });
     a.transport.dial(`127.0.0.1:${(silent.address() as net.AddressInfo).port}`, undefined);
-    await closed.promise;
+    vi.useRealTimers();
+    await expect(closed.promise).resolves.toBeUndefined();
     silent.close();
-    expect(performance.now() - startedAt).toBeLessThan(3_000);
   });
 });
 

@@ -26,6 +26,6 @@ it("forgets a peer that has disconnected, but not one that has come back", async
   await node.dial(back.getMultiaddrs());
   expect(await node.peerStore.has(gone.peerId)).toBe(true);
   await vi.advanceTimersByTimeAsync(10_000);
-  await expect.poll(() => node.peerStore.has(gone.peerId), { timeout: 10_000 }).toBe(false);
+  await expect.poll(() => node.peerStore.has(gone.peerId)).toBe(false);
   expect(await node.peerStore.has(back.peerId)).toBe(true);
 });

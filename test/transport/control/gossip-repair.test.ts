@@ -77,7 +77,7 @@ describe("gossip on a connection that stays open", () => {
         await new Promise((resolve) => setTimeout(resolve, 30));
       }
     }
-  }, 15_000);
+  });
 
   it("survives bursts of connections that break at any moment", async () => {
     const [a, b] = [
@@ -126,5 +126,5 @@ describe("gossip on a connection that stays open", () => {
     const ups = a.events.connected.length;
     expect(ups).toBeGreaterThan(0);
     expect(a.events.disconnected.every((event) => event.reason.detail.length > 0)).toBe(true);
-  }, 20_000);
+  });
 });

@@ -31,9 +31,7 @@ it.runIf(process.platform === "linux")(
     );
     try {
       await once(socket, "secureConnect");
-      await expect
-        .poll(() => secondsToProbe(socket.localPort ?? 0), { timeout: 5_000 })
-        .toBeLessThanOrEqual(30);
+      await expect.poll(() => secondsToProbe(socket.localPort ?? 0)).toBeLessThanOrEqual(30);
     } finally {
       socket.destroy();
       server.close();

@@ -278,14 +278,18 @@ describe("requests", () => {
 
   it("that are canceled receive nothing more", async () => {
     let isClosed = false;
+    let isAsked = false;
     await rig.serveRaw("web", (socket) => {
-      socket.resume().on("end", () => {
+      socket.once("data", () => {
+        isAsked = true;
+      });
+      socket.on("end", () => {
         isClosed = true;
       });
     });
     const result = new Recorder();
     const exchange = open("web", {}, result);
-    await new Promise((resolve) => setTimeout(resolve, 20));
+    await until(() => isAsked);
     exchange.cancel(new GrapevineError("canceled", "enough"));
     await until(() => rig.connections().length === 0);
     expect(result.isOver).toBe(false);

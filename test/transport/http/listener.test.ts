@@ -1,4 +1,6 @@
+import { once } from "node:events";
 import net from "node:net";
+import { setImmediate } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import type { ServiceKey } from "../../../core/types.ts";
 import { until } from "../../support/polling.ts";
@@ -376,6 +378,13 @@ describe("a listener for one service", () => {
 });
 
 describe("a listener that is not open yet", () => {
+  /** On loopback, the listener's socket is readable once the client has connected. */
+  async function accepted(client: RawClient): Promise<void> {
+    await once(client.socket, "connect");
+    await setImmediate();
+    await setImmediate();
+  }
+
   it("holds clients, including those that have half-closed, and then serves them all", async () => {
     const opened = Promise.withResolvers<void>();
     await rig.serve("web", echoPath);
@@ -386,7 +395,7 @@ describe("a listener that is not open yet", () => {
     const ended = new RawClient(port).send(GET("/ended"));
     ended.socket.end();
     const large = new RawClient(port).send(`${GET("/large", length)}${body}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await Promise.all([waiting, ended, large].map(accepted));
     expect(rig.seen).toHaveLength(0);
     opened.resolve();
     await waiting.untilText("/waiting\n");
@@ -401,7 +410,7 @@ describe("a listener that is not open yet", () => {
     const predecessor = await rig.listen({ opened: new Promise(() => {}) });
     const { port } = predecessor;
     const client = new RawClient(port).send(GET("/waiting"));
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await accepted(client);
     await rig.listen({ port, predecessor });
     await predecessor.drain();
     await client.untilText("/waiting\n");
@@ -411,7 +420,7 @@ describe("a listener that is not open yet", () => {
   it("closes held connections when it is closed itself", async () => {
     const listener = await rig.listen({ opened: new Promise(() => {}) });
     const client = new RawClient(listener.port).send(GET("/"));
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await accepted(client);
     await listener.close();
     expect(await client.untilEnd()).toBe("");
   });
@@ -445,7 +454,7 @@ describe("limits on time and number", () => {
     const events = new RawClient(port).send(GET("/events"));
     await events.untilText("news");
     const ask = () => new RawClient(port).send(GET("/", "Connection: close\r\n")).untilEnd();
-    await expect.poll(ask, { timeout: 10_000 }).toMatch(/^HTTP\/1.1 200/);
+    await expect.poll(ask).toMatch(/^HTTP\/1.1 200/);
     events.socket.destroy();
   });
 

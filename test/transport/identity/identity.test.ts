@@ -130,7 +130,7 @@ describe("an authority", () => {
     });
     expect(verdict.ok && verdict.certificate.services).toEqual(["shop/*"]);
     expect(readFileSync(join(dir, "ca", "issued.jsonl"), "utf8")).toContain(id);
-  }, 20_000);
+  });
 
   it("stores its key in owner-only files, encrypted with the passphrase", () => {
     issueTo(join(dir, "web.id"), "correct horse");
@@ -145,7 +145,7 @@ describe("an authority", () => {
       /GRAPEVINE_CA_PASSPHRASE/,
     );
     expect(inspectFile(join(dir, "ca"))).toMatchObject({ kind: "authority", encrypted: true });
-  }, 20_000);
+  });
 
   it("is never overwritten", () => {
     createAuthority(join(dir, "ca"), "example.org", undefined);

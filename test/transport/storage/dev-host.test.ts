@@ -41,7 +41,7 @@ describe("names of development agents", () => {
     expect(beside.name).toBe("host-2");
     await child.kill();
     expect(claimDevName("host", "/b", registry).name).toBe("host");
-  }, 15_000);
+  });
 
   it("are unique when many agents start simultaneously", async () => {
     const source = `
@@ -52,7 +52,7 @@ describe("names of development agents", () => {
     const children = await Promise.all(Array.from({ length: 4 }, () => startChild(source)));
     const names = children.map((child) => child.lines[0]).sort();
     expect(names).toEqual(["host", "host-2", "host-3", "host-4"]);
-  }, 20_000);
+  });
 
   it("stay DNS labels when the host's name is long", () => {
     const long = `${"h".repeat(61)}-x`;

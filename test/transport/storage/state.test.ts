@@ -15,6 +15,7 @@ import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { GrapevineError } from "../../../core/errors.ts";
 import type { NodeId } from "../../../core/types.ts";
 import { openState } from "../../../transport/storage/state.ts";
+import { until } from "../../support/polling.ts";
 import { killChildren, startChild } from "./children.ts";
 
 let dir: string;
@@ -88,14 +89,15 @@ describe("the state of an agent", () => {
     await third.close();
   });
 
-  it("is written within about a second", async () => {
+  it("is written without a close", async () => {
     const state = openState(dir);
     // The thread that writes has started.
     await state.putRegistration(web, { port: 80 });
     state.putKnownPeer({ id: peer("p1"), bind: "10.0.0.1:1", lastSeen: 1 });
-    await new Promise((resolve) => setTimeout(resolve, 1_200));
     const other = new DatabaseSync(join(dir, "state.db"), { readOnly: true });
-    expect(other.prepare("SELECT count(*) AS count FROM peers").get()).toEqual({ count: 1 });
+    await expect
+      .poll(() => other.prepare("SELECT count(*) AS count FROM peers").get())
+      .toEqual({ count: 1 });
     other.close();
     await state.close();
   });
@@ -166,7 +168,7 @@ describe("a crash", () => {
         process.stdout.write("i" + index + "\\n");
       }
     `);
-    while (child.lines.length < 120) await new Promise((resolve) => setTimeout(resolve, 5));
+    await until(() => child.lines.length >= 120, 60_000);
     expect((await failure(() => openState(dir))).message).toContain(`(pid ${child.pid})`);
     await child.kill();
     const state = openState(dir);
@@ -176,7 +178,7 @@ describe("a crash", () => {
     expect(lost).toEqual([]);
     expect(state.nextEpoch(5)).toBe(6);
     await state.close();
-  }, 20_000);
+  });
 });
 
 describe("a damaged database", () => {
@@ -253,7 +255,7 @@ describe("an unusable directory", () => {
     other.exec(
       `CREATE TRIGGER full BEFORE INSERT ON facts BEGIN SELECT RAISE(FAIL, '${words}'); END`,
     );
-    await expect.poll(() => state.fault(), { timeout: 5_000 }).toContain(words);
+    await expect.poll(() => state.fault()).toContain(words);
     other.exec("DROP TRIGGER full");
     await expect.poll(() => state.fault()).toBeUndefined();
     other.close();
