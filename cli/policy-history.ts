@@ -1,7 +1,7 @@
 /** Fetches the history of the object that a command names. */
 import type { ObjectHistory } from "../agent/observe/policy-versions.ts";
 import type { PolicyObject } from "../core/policy.ts";
-import { keyOfObject } from "../policies/documents/kinds.ts";
+import { keyOfObject } from "../policies/kinds.ts";
 import { type Call, type Flag, usageError } from "./command.ts";
 import { warnOfUnheard } from "./output.ts";
 import { readKind } from "./policy-kinds.ts";

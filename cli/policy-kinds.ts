@@ -1,6 +1,6 @@
 /** Kinds as people type them: httproute, httproutes or HTTPRoute. */
 import { closest } from "../core/schema/closest.ts";
-import { API_VERSIONS } from "../policies/documents/kinds.ts";
+import { API_VERSIONS } from "../policies/kinds.ts";
 import { usageError } from "./command.ts";
 
 export function readKind(text: string): { readonly kind: string; readonly apiVersion: string } {

@@ -12,10 +12,9 @@ import type { Random } from "../core/seams.ts";
 import type { ServiceKey } from "../core/types.ts";
 import type { ServiceDeclaration } from "../core/view.ts";
 import type { ServiceSpec } from "./documents/core-kinds.ts";
-import { problemsOf } from "./documents/kinds.ts";
 import { BackendTls } from "./egress/backend-tls.ts";
 import { DeclaredHosts } from "./egress/declared-hosts.ts";
-import { isRoute, ROUTE_KINDS, Route } from "./routes/route.ts";
+import { isRoute, isValidRoute, ROUTE_KINDS, Route } from "./routes/route.ts";
 import { guardSpellings } from "./routes/spellings.ts";
 import { TABLES } from "./routes/table.ts";
 import { backendsOf, declarationOf, declareServices, isService } from "./services/declarations.ts";
@@ -197,8 +196,7 @@ export class CompiledRouting implements Routing {
 
   #understand(document: PolicyDocument, former: CompiledRouting | undefined): Route | undefined {
     const known = former === undefined ? undefined : former.#routes.get(document);
-    const route =
-      known ?? (problemsOf(document.object).length === 0 ? new Route(document) : undefined);
+    const route = known ?? (isValidRoute(document) ? new Route(document) : undefined);
     if (route !== undefined) this.#routes.set(document, route);
     return route;
   }

@@ -4,8 +4,9 @@ import type { PolicyDocument } from "../core/policy.ts";
 import { accessTargetsOf, isAccessPolicy } from "./access/access-table.ts";
 import { BACKEND_TLS_KIND } from "./documents/backend-tls.ts";
 import { EXTERNAL_HOST_KIND } from "./documents/external-hosts.ts";
-import { OWN_GROUP, problemsOf } from "./documents/kinds.ts";
+import { OWN_GROUP } from "./documents/kind-schema.ts";
 import { targetsOf } from "./documents/targets.ts";
+import { problemsOf } from "./kinds.ts";
 import { isRoute, Route } from "./routes/route.ts";
 
 /** "shop/orders", or "shop/*" for a whole namespace. None if this version cannot read the object. */

@@ -163,14 +163,7 @@ export class Onlooker {
       notAsked: 0,
       policyChanges: [],
       violations: () => [],
-      policiesOf: (service) =>
-        policiesInForce(service as ServiceKey, {
-          routing: node.routing,
-          faults: node.faults.active,
-          settingsOf: (key, parent) => node.serviceSettings.find(key, parent),
-          accessOf: (key) => node.access.policiesOf(key),
-          limitsOf: (key) => node.limits.policiesOf(key),
-        }),
+      policiesOf: (service) => policiesInForce(service as ServiceKey, node),
     });
   }
 

@@ -23,6 +23,10 @@ describe("the repository", () => {
     ["imports only along the table of the architecture", rules.importTable],
     ["orders the folders of core, policies and agent without circles", rules.subfolderOrder],
     ["keeps the parts of an agent in its daemon", rules.partsStayInDaemon],
+    [
+      "keeps the code of each kind of policy from importing their table",
+      rules.kindsUseTheirSchemas,
+    ],
     ["keeps time, randomness and I/O out of the pure folders", rules.pureFolders],
     ["imports restricted packages only where allowed", rules.guests],
     ["has short functions", rules.shortFunctions],

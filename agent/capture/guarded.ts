@@ -1,14 +1,16 @@
 /** Decides which services and ports refuse connections that bypass the mesh. */
+
 import type { PolicyDocument } from "../../core/policy.ts";
 import { valueAt } from "../../policies/documents/fields.ts";
 import { targetsOf } from "../../policies/documents/targets.ts";
+import { checksCallers } from "../../policies/kinds.ts";
 
-/** True if an AccessPolicy is enforced for the service, which is given as "NAMESPACE/NAME". */
+/** True if a policy that checks callers is enforced for the service, which is given as "NAMESPACE/NAME". */
 export function isGuarded(policies: readonly PolicyDocument[], service: string): boolean {
   return enforcedFor(policies, service.slice(0, service.indexOf("/")), [service]).length > 0;
 }
 
-/** True if an AccessPolicy without targets is enforced in the namespace. */
+/** True if such a policy without targets is enforced in the namespace. */
 export function isClosed(policies: readonly PolicyDocument[], namespace: string): boolean {
   return enforcedFor(policies, namespace, []).length > 0;
 }
@@ -31,7 +33,7 @@ function enforcedFor(
   services: readonly string[],
 ): PolicyDocument[] {
   return policies.filter((policy) => {
-    if (policy.kind !== "AccessPolicy" || policy.namespace !== namespace) return false;
+    if (policy.namespace !== namespace || !checksCallers(policy)) return false;
     if (valueAt(policy.object, "spec.dryRun") === true) return false;
     const targets: readonly string[] = targetsOf(policy);
     return targets.length === 0 || services.some((service) => targets.includes(service));

@@ -101,7 +101,7 @@ export function openWatch(
     isRevoked: parts.isRevoked,
     drills: () => drillsOf(node),
     policyChanges: () => journal.recent.list(clock.wall()),
-    policiesOf: (service) => policiesOf(node, service as ServiceKey),
+    policiesOf: (service) => policiesInForce(service as ServiceKey, node),
   });
   return { watch, requests, callers, profiles, actorHosts, journal, auditor };
 }
@@ -132,17 +132,6 @@ function drillsOf({ faults, policies }: MeshNode<LocalInstance>) {
       .documents()
       .some((each) => titleOf(each) === `${FAULT_KIND} ${drill.name}` && ownerOf(each));
     return isOfCluster ? { ...drill, ending: kubectlDeletion(FAULT_KIND, namespace, name) } : drill;
-  });
-}
-
-function policiesOf(node: MeshNode<LocalInstance>, service: ServiceKey) {
-  return policiesInForce(service, {
-    routing: node.routing,
-    faults: node.faults.active,
-    settingsOf: (key, parent) => node.serviceSettings.find(key, parent),
-    accessOf: (key) => node.access.policiesOf(key),
-    dataOf: (key) => node.privacy.policiesOf(key),
-    limitsOf: (key) => node.limits.policiesOf(key),
   });
 }
 

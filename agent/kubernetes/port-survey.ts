@@ -1,8 +1,9 @@
 /** Which ports of a cluster's pods refuse plaintext, according to the cluster's objects. Pure. */
+
 import type { PolicyDocument, PolicyObject } from "../../core/policy.ts";
 import type { WallMillis } from "../../core/types.ts";
 import { fieldsAt } from "../../policies/documents/fields.ts";
-import { keyOfObject } from "../../policies/documents/kinds.ts";
+import { checksCallers, keyOfObject } from "../../policies/kinds.ts";
 import { checkObject } from "../policies/policy-file.ts";
 import {
   annotatedPortsOf,
@@ -43,10 +44,10 @@ interface Listed extends KubernetesObject {
   readonly spec?: unknown;
 }
 
-/** The bridges do not accept these AccessPolicies, so they close nothing. */
+/** The bridges do not accept these policies, so they close nothing. */
 export function invalidPolicies(objects: readonly Listed[]): Listed[] {
   return objects.filter(({ apiVersion, kind, metadata: { name, namespace }, spec }) => {
-    if (kind !== "AccessPolicy") return false;
+    if (!checksCallers({ kind })) return false;
     return (
       checkObject({ apiVersion, kind, metadata: { name, namespace }, spec }).mistakes.length > 0
     );
@@ -60,7 +61,7 @@ export function surveyPorts(objects: readonly Listed[]): PortRow[] {
   const byName = new Map(namespaces.map((each) => [each.metadata.name, each]));
   const index = new ServiceIndex(ofKind("Service") as unknown as Service[]);
   const invalid = new Set(invalidPolicies(objects));
-  const policies = ofKind("AccessPolicy").filter((each) => !invalid.has(each));
+  const policies = objects.filter((each) => checksCallers(each) && !invalid.has(each));
   const protection = protectionOf(policies.map(asDocument));
   const pods = inNamespaces(ofKind("Pod") as unknown as Pod[], namespaces).filter(
     (pod) => !hasFinished(pod),

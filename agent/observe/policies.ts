@@ -1,64 +1,59 @@
-/** The policies in force for a service, in words, read from the tables that requests go through. */
+/** The policies in force for a service, in words. */
+
 import { isActorService } from "../../core/actors/definition.ts";
 import { RESPONSE_HEAD_IDLE_MS } from "../../core/limits.ts";
-import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceSettings } from "../../core/router/service-settings.ts";
 import type { ServiceKey } from "../../core/types.ts";
+import type { LocalInstance } from "../../core/view.ts";
+import type { MeshNode } from "../../node/mesh-node.ts";
 import type { ServiceDetail } from "../../observe/contract.ts";
 import { formatDuration, shortService } from "../../observe/format.ts";
 import { BREAKER_DEFAULTS } from "../../policies/breaker.ts";
-import type { CompiledRouting } from "../../policies/compiled-routing.ts";
-import type { ActiveFault } from "../../policies/faults/injection.ts";
+import { OWN_GROUP } from "../../policies/documents/kind-schema.ts";
+import { groupedBy } from "../../policies/documents/policy-index.ts";
+import { describePolicies } from "../../policies/kinds.ts";
+import { reachOf } from "../../policies/reach.ts";
 import { RETRY_DEFAULTS } from "../../policies/retry.ts";
-import { describeAccess, describeData, describeLimit, describeRule } from "./policy-words.ts";
+import { describeRule } from "./policy-words.ts";
 
 type Policies = ServiceDetail["policies"];
 
-export interface PolicyTables {
-  readonly routing: Pick<CompiledRouting, "routesOf" | "parentsOf">;
-  readonly faults: readonly ActiveFault[];
-  settingsOf(service: ServiceKey, parent?: ServiceKey): ServiceSettings;
-  /** The AccessPolicy objects that select the service. */
-  accessOf(service: ServiceKey): readonly PolicyDocument[];
-  limitsOf(service: ServiceKey): readonly PolicyDocument[];
-  dataOf?(service: ServiceKey): readonly PolicyDocument[];
-}
+type Source = Pick<MeshNode<LocalInstance>, "routing" | "faults" | "serviceSettings" | "policies">;
 
 /** Its routes, what protects it, what its parents add, and then its settings. */
-export function policiesInForce(service: ServiceKey, tables: PolicyTables): Policies {
-  const rules = tables.routing
+export function policiesInForce(service: ServiceKey, node: Source): Policies {
+  const rules = node.routing
     .routesOf(service)
     .flatMap((route) => route.rules.map((_rule, at) => describeRule(route, at, service)));
-  const settings = tables.settingsOf(service);
+  const settings = node.serviceSettings.find(service);
   const own = settingRows(settings);
-  const inherited = tables.routing.parentsOf(service).flatMap((parent) => {
-    const changed = settingRows(tables.settingsOf(service, parent)).filter(({ name, value }) => {
-      return !own.some((row) => row.name === name && row.value === value);
-    });
+  const inherited = node.routing.parentsOf(service).flatMap((parent) => {
+    const changed = settingRows(node.serviceSettings.find(service, parent)).filter(
+      ({ name, value }) => {
+        return !own.some((row) => row.name === name && row.value === value);
+      },
+    );
     const through = `for calls of ${shortService(parent)}`;
-    const rows = [...protectionRows(parent, tables), ...changed];
+    const rows = [...protectionRows(parent, node), ...changed];
     return rows.map(({ name, value }) => ({ name, value: `${through}: ${value}` }));
   });
   return [
     ...rules.map((value) => ({ name: "Route", value })),
-    ...protectionRows(service, tables),
+    ...protectionRows(service, node),
     ...inherited,
     ...(isActorService(service) ? [{ name: "Balancing", value: "by the actor's key" }] : own),
   ];
 }
 
-function protectionRows(service: ServiceKey, tables: PolicyTables): Policies {
-  const faults = tables.faults.filter(({ services }) => services.includes(service));
+/** By service, or by "NAMESPACE/*". */
+const reaching = groupedBy((policy) => (policy.group === OWN_GROUP ? reachOf(policy) : []));
+
+function protectionRows(service: ServiceKey, node: Source): Policies {
+  const targets = [service, `${service.slice(0, service.indexOf("/"))}/*`];
+  const policies = targets.flatMap((target) => reaching(node.policies.enforced(), target));
+  const faults = node.faults.active.filter(({ services }) => services.includes(service));
   return [
-    ...tables
-      .accessOf(service)
-      .flatMap(describeAccess)
-      .map((value) => ({ name: "Access", value })),
-    ...tables.limitsOf(service).map((limit) => ({ name: "Limit", value: describeLimit(limit) })),
-    ...(tables.dataOf?.(service) ?? []).map((policy) => ({
-      name: "Data",
-      value: describeData(policy),
-    })),
+    ...describePolicies(policies),
     ...faults.map(({ name, effect }) => ({ name: "Fault", value: `Fault ${name}: ${effect}` })),
   ];
 }

@@ -7,12 +7,13 @@ import type { ServiceKey } from "../../core/types.ts";
 import type { Answers } from "../../observe/answers.ts";
 import type { PolicyDetail, PolicyRow, RuleTraffic } from "../../observe/contract.ts";
 import { isAccessPolicy } from "../../policies/access/access-table.ts";
-import { problemsOf } from "../../policies/documents/kinds.ts";
+import { problemsOf } from "../../policies/kinds.ts";
+import { describeLimit } from "../../policies/limits/rate-limits.ts";
 import { isDryRun, reachOf } from "../../policies/reach.ts";
 import { isRoute, Route } from "../../policies/routes/route.ts";
 import type { PolicyAdministration } from "../policies/administration.ts";
 import type { PolicyVersions } from "./policy-versions.ts";
-import { describeLimit, describeRule } from "./policy-words.ts";
+import { describeRule } from "./policy-words.ts";
 
 export interface PageSources {
   readonly policies: Pick<PolicyAdministration, "standings">;

@@ -33,8 +33,9 @@ import { hasEnded, withoutEnded } from "../../policies/documents/injected-faults
 import { PolicyIndex } from "../../policies/documents/policy-index.ts";
 import { gatewayPorts } from "../../policies/gateways/gateway-routing.ts";
 import type { GatewayHosts } from "../../policies/gateways/gateway-status.ts";
+import type { MeshFacts } from "../../policies/kind-status.ts";
 import { bypassWarnings } from "../../policies/services/warnings.ts";
-import { type MeshFacts, statusOf } from "../../policies/status.ts";
+import { statusOf } from "../../policies/status.ts";
 import type { NodeIdentity } from "../../transport/identity/node-identity.ts";
 import type { StoredPolicy } from "../../transport/storage/contract.ts";
 import { validateUpdate } from "./broken-updates.ts";

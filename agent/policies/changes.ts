@@ -3,7 +3,7 @@ import type { PolicyKey, PolicyObject } from "../../core/policy.ts";
 import { permits } from "../../core/trust/certificate.ts";
 import type { NodeId } from "../../core/types.ts";
 import { keyOf } from "../../membership/policies/policy-store.ts";
-import { contentOf, keyOfObject } from "../../policies/documents/kinds.ts";
+import { contentOf, keyOfObject } from "../../policies/kinds.ts";
 import { withReadKeys } from "./read-keys.ts";
 import { sealSecret } from "./secrets.ts";
 

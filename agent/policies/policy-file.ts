@@ -14,7 +14,6 @@ import {
   parseAllDocuments,
 } from "yaml";
 import type { PolicyObject } from "../../core/policy.ts";
-import { closest } from "../../core/schema/closest.ts";
 import type { Path, Problem } from "../../core/schema/problem.ts";
 import { describeProblem, pathText } from "../../core/schema/problem.ts";
 import {
@@ -22,9 +21,8 @@ import {
   type ForeignObject,
   findForeignAnnotations,
 } from "../../policies/documents/foreign-kinds.ts";
-import { API_VERSIONS, problemsOf } from "../../policies/documents/kinds.ts";
 import { slipsOf } from "../../policies/documents/slips.ts";
-import { reviewOf } from "../../policies/review/review.ts";
+import { API_VERSIONS, problemsOf, reviewOf } from "../../policies/kinds.ts";
 import {
   explainYamlErrors,
   explainYamlWarnings,
@@ -153,7 +151,7 @@ class PolicyFileReader implements PolicyFile {
       this.problems.push(...this.#readOther(withoutNulls(input)).map(describe));
       return;
     }
-    const foreign = classifyForeign(input, (word) => closest(word, OWN_KINDS) !== undefined);
+    const foreign = classifyForeign(input, API_VERSIONS);
     if (foreign !== undefined) {
       this.#readForeign(foreign, placeOf(["kind"]));
       return;
@@ -190,9 +188,6 @@ class PolicyFileReader implements PolicyFile {
     return `${this.#name}:${line}:${col}`;
   }
 }
-
-/** Kinds of the core group have namesakes everywhere. */
-const OWN_KINDS = Object.keys(API_VERSIONS).filter((kind) => API_VERSIONS[kind] !== "v1");
 
 /** An object that is only deleted needs no more than to be valid. */
 export function checkObject(input: unknown, isDeletion = false) {

@@ -1,5 +1,5 @@
 /** What the status of an object says is wrong with it. */
-import { PARENT_ONLY_ROUTED } from "../../policies/status.ts";
+import { PARENT_ONLY_ROUTED } from "../../policies/kind-status.ts";
 
 interface WithConditions {
   readonly conditions?: readonly StatusCondition[];

@@ -4,7 +4,7 @@ import { GrapevineError } from "../../core/errors.ts";
 import type { PolicyKey, PolicyObject } from "../../core/policy.ts";
 import { describeProblem, pathText } from "../../core/schema/problem.ts";
 import { keyOf } from "../../membership/policies/policy-store.ts";
-import { keyOfObject, problemsOf } from "../../policies/documents/kinds.ts";
+import { keyOfObject, problemsOf } from "../../policies/kinds.ts";
 import { type WantedPolicy, wantedPolicies } from "./changes.ts";
 import { checkObject } from "./policy-file.ts";
 import { withReadKeys } from "./read-keys.ts";

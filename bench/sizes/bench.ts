@@ -4,7 +4,7 @@
  * `--nodes` is the larger number of policies.
  */
 import type { PolicyObject } from "../../core/policy.ts";
-import { keyOfObject } from "../../policies/documents/kinds.ts";
+import { keyOfObject } from "../../policies/kinds.ts";
 import { type AgentProcess, Fleet } from "../../test/support/fleet.ts";
 import { eventually } from "../../test/support/polling.ts";
 import type { BenchOptions, Outcome } from "../harness/bench.ts";

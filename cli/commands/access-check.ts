@@ -70,7 +70,7 @@ export const command: Command = {
     const { namespace, name } = readServiceName(values.one("to") ?? "");
     const files = values.has("file") ? (await readPolicyFiles(call)).objects : [];
     const inForce = (await call.agent().get("/v1/policies")) as readonly PolicyObject[];
-    const { judgeSupposed } = await import("../../policies/access/supposed-call.ts");
+    const { judgeSupposed } = await import("../../policies/supposed-call.ts");
     const [method = "", target = ""] = positionals;
     const isActorCall = method !== "" && target === "";
     const services = (await call.agent().get("/v1/services")) as readonly ServiceRow[];

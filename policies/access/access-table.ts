@@ -5,7 +5,7 @@
 import type { PolicyDocument } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import type { ServiceKey } from "../../core/types.ts";
-import { OWN_GROUP } from "../documents/kinds.ts";
+import { OWN_GROUP } from "../documents/kind-schema.ts";
 import { targetsOf } from "../documents/targets.ts";
 import { RuleSet } from "./rule-set.ts";
 import { type AccessRule, rulesOf } from "./rules.ts";

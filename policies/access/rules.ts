@@ -161,3 +161,13 @@ function compileDeniedPath(pattern: string): Condition {
     return fits(lower) || (lower.endsWith("/") && fits(lower.slice(0, -1)));
   };
 }
+
+/** One text for each rule that is enforced. */
+export function describeAccess(policy: PolicyDocument): readonly string[] {
+  const dryRun = (policy.object["spec"] as { dryRun?: unknown } | undefined)?.dryRun === true;
+  const rules = rulesOf(policy).map(({ name, conditions }) => `${name}: ${conditions}`);
+  const closed = `AccessPolicy ${policy.namespace}/${policy.name}: refuses what no other policy allows`;
+  return (rules.length === 0 ? [closed] : rules).map((text) =>
+    dryRun ? `${text} (dry run)` : text,
+  );
+}

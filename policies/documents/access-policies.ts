@@ -1,4 +1,5 @@
 /** AccessPolicy: who may call the services of a namespace, and what. */
+
 import {
   boolean,
   integer,
@@ -8,6 +9,7 @@ import {
   type Rule,
   text,
 } from "../../core/schema/schema.ts";
+import { ownKind } from "./kind-schema.ts";
 import { TARGET_REFS_WITH_ACTORS } from "./targets.ts";
 
 const RULES_MAX = 64;
@@ -56,5 +58,7 @@ const FIELDS = {
   plaintextPorts: PORTS,
 };
 
-export const ACCESS_POLICY = object(FIELDS);
+const ACCESS_POLICY = object(FIELDS);
 export const ACCESS_POLICY_FIELDS: readonly string[] = Object.keys(FIELDS);
+
+export const ACCESS_POLICY_SCHEMA = ownKind("AccessPolicy", ACCESS_POLICY);

@@ -1,4 +1,5 @@
 /** BackendTLSPolicy (Gateway API): the instances of a Service speak TLS, and how to verify them. */
+
 import {
   choice,
   type Infer,
@@ -10,6 +11,7 @@ import {
   text,
 } from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
+import { gatewayKind } from "./kind-schema.ts";
 import { HOSTNAME, LOCAL_REF, OBJECT_NAME, PRECISE_HOSTNAME, SECTION_NAME } from "./references.ts";
 
 export const BACKEND_TLS_KIND = "BackendTLSPolicy";
@@ -93,3 +95,9 @@ export function alternativeNamesOf(validation: TlsValidation | undefined): reado
     isAbsent(uri) ? `DNS:${hostname}` : `URI:${uri}`,
   );
 }
+
+export const BACKEND_TLS_POLICY_SCHEMA = gatewayKind(
+  BACKEND_TLS_KIND,
+  ["v1", "v1alpha3"],
+  BACKEND_TLS_POLICY,
+);

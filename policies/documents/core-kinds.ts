@@ -1,4 +1,5 @@
 /** What Grapevine knows of the core kinds of Kubernetes. */
+
 import {
   anything,
   isAbsent,
@@ -10,6 +11,7 @@ import {
   shaped,
 } from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
+import { coreKind } from "./kind-schema.ts";
 import { PORT } from "./references.ts";
 
 /** The only keys of these kinds that the mesh stores. */
@@ -36,7 +38,7 @@ const portNumber = shaped(SERVICE_PORT, (value, path, problems) => {
 });
 const portNumbers = list(portNumber, PORTS);
 
-export const SERVICE = lenient(
+const SERVICE = lenient(
   object({
     ports: list(SERVICE_PORT, PORTS),
     selector: labels,
@@ -54,7 +56,23 @@ export const SERVICE = lenient(
   },
 );
 
-export const NAMESPACE_SPEC = lenient(object(unchecked("finalizers")));
+export const SERVICE_SCHEMA = coreKind("Service", { spec: SERVICE });
+export const NAMESPACE_SCHEMA = coreKind(
+  "Namespace",
+  { spec: lenient(object(unchecked("finalizers"))) },
+  { hasNamespace: false },
+);
+export const SECRET_SCHEMA = coreKind("Secret", {
+  type: anything,
+  data: labels,
+  stringData: labels,
+  immutable: anything,
+});
+export const CONFIG_MAP_SCHEMA = coreKind("ConfigMap", {
+  data: labels,
+  binaryData: anything,
+  immutable: anything,
+});
 
 /** The fields of a Service that the mesh reads. Its schema checks only the port numbers. */
 export interface ServiceSpec {

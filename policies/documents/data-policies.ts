@@ -1,4 +1,5 @@
 /** DataPolicy: what may be recorded of the requests to a service, and where they may go. */
+
 import {
   choice,
   type Infer,
@@ -8,6 +9,7 @@ import {
   type Rule,
   text,
 } from "../../core/schema/schema.ts";
+import { ownKind } from "./kind-schema.ts";
 import { HEADER_NAME } from "./references.ts";
 import { TARGET_REFS_WITH_ACTORS } from "./targets.ts";
 
@@ -31,7 +33,7 @@ const isRemovable: Rule = ({ removeHeaders }, blame) => {
   }
 };
 
-export const DATA_POLICY = object(
+const DATA_POLICY = object(
   {
     targetRefs: TARGET_REFS_WITH_ACTORS,
     paths: list(TEMPLATE, { max: TEMPLATES_MAX }),
@@ -52,3 +54,5 @@ export const DATA_POLICY = object(
 );
 
 export type DataPolicySpec = Infer<typeof DATA_POLICY>;
+
+export const DATA_POLICY_SCHEMA = ownKind(DATA_POLICY_KIND, DATA_POLICY);

@@ -1,6 +1,8 @@
 /** XBackend (Gateway API): a server outside the mesh, and the protocol to use with it. */
+
 import { choice, type Infer, isAbsent, object, type Rule, text } from "../../core/schema/schema.ts";
 import { tlsValidation } from "./backend-tls.ts";
+import { gatewayKind } from "./kind-schema.ts";
 import { OBJECT_REF, PORT, PRECISE_HOSTNAME } from "./references.ts";
 
 /** The API group of Gateway API's experimental kinds. */
@@ -59,7 +61,7 @@ const TLS_BY_PROTOCOL: Rule = ({ protocol, tls }, blame) => {
   }
 };
 
-export const EXTERNAL_HOST = object(
+const EXTERNAL_HOST = object(
   {
     // The published schema has EndpointSelector, too, which selects Pods.
     type: choice("ExternalHostname"),
@@ -73,3 +75,7 @@ export const EXTERNAL_HOST = object(
 );
 
 export type ExternalHostSpec = Infer<typeof EXTERNAL_HOST>;
+
+export const EXTERNAL_HOST_SCHEMA = gatewayKind(EXTERNAL_HOST_KIND, ["v1alpha1"], EXTERNAL_HOST, {
+  group: EXPERIMENTAL_GROUP,
+});

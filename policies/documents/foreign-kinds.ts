@@ -3,10 +3,10 @@
  * are skipped. Those that protect or route traffic are refused, because skipping them would silently
  * drop that protection.
  */
+import { closest } from "../../core/schema/closest.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { describeCloudProtection } from "./cloud-protections.ts";
 import { fieldsAt, valueAt } from "./fields.ts";
-import { API_VERSIONS } from "./kinds.ts";
 
 export type ForeignObject =
   | { readonly action: "skip"; readonly kind: string }
@@ -103,10 +103,10 @@ const KONG_PLUGINS = "konghq.com/plugins";
 const PROTECTING_ANNOTATION =
   /^(?:[\w-]+\.)*(?:ingress\.kubernetes\.io|nginx\.(?:org|com)|haproxy\.org|cloud\.google\.com|apisix\.apache\.org|service\.beta\.kubernetes\.io)\/.*(?:auth|source-ranges|inbound-cidrs|security-groups|jwt|(?:white|allow|deny|block)-?list|middlewares|modsecurity|waf|limit-r|backend-config|plugin)/;
 
-/** Undefined for Grapevine's objects, and for what may be meant as one. `isNear`: a kind resembles one of them. */
+/** Undefined for Grapevine's objects, and for what may be meant as one. `apiVersions`: of each own kind. */
 export function classifyForeign(
   input: unknown,
-  isNear: (kind: string) => boolean,
+  apiVersions: Readonly<Record<string, string>>,
 ): ForeignObject | undefined {
   const { apiVersion, kind } = isRecord(input) ? input : {};
   if (typeof apiVersion !== "string" || typeof kind !== "string") return undefined;
@@ -125,13 +125,16 @@ export function classifyForeign(
       : describeCloudProtection(group, kind, input);
     if (protection !== undefined) return refuse(protection, kind, input);
   }
+  // Kinds of the core group have namesakes everywhere.
+  const distinct = Object.keys(apiVersions).filter((each) => apiVersions[each] !== "v1");
+  const isNear = closest(kind, distinct) !== undefined;
   // Knative and others have a Service of their own.
   const isOwnKind =
-    group !== "" && kind !== "Service" && (Object.hasOwn(API_VERSIONS, kind) || isNear(kind));
+    group !== "" && kind !== "Service" && (Object.hasOwn(apiVersions, kind) || isNear);
   if (target !== undefined) {
     const refusal = refuse(`${kind} of ${group}, which targets ${target},`, kind, input);
-    const hint = Object.hasOwn(API_VERSIONS, kind)
-      ? `Grapevine's ${kind} has apiVersion ${API_VERSIONS[kind]}; `
+    const hint = Object.hasOwn(apiVersions, kind)
+      ? `Grapevine's ${kind} has apiVersion ${apiVersions[kind]}; `
       : "";
     return { ...refusal, message: hint + refusal.message };
   }

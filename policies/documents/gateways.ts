@@ -1,4 +1,5 @@
 /** Gateway, GatewayClass and ReferenceGrant. */
+
 import {
   anything,
   choice,
@@ -11,6 +12,7 @@ import {
   text,
 } from "../../core/schema/schema.ts";
 import { GATEWAY_TLS } from "./gateway-tls.ts";
+import { gatewayKind } from "./kind-schema.ts";
 import { LABEL_SELECTOR } from "./label-selector.ts";
 import {
   GROUP,
@@ -32,12 +34,12 @@ const GRANT_FROM = object({ group: GROUP, kind: KIND, namespace: NAMESPACE }, [
 ]);
 const GRANT_TO = object({ group: GROUP, kind: KIND, name: OBJECT_NAME }, ["group", "kind"]);
 
-export const REFERENCE_GRANT = object(
+const REFERENCE_GRANT = object(
   { from: list(GRANT_FROM, { min: 1, max: 16 }), to: list(GRANT_TO, { min: 1, max: 16 }) },
   ["from", "to"],
 );
 
-export const GATEWAY_CLASS = object(
+const GATEWAY_CLASS = object(
   {
     controllerName: text("a domain and a path, such as example.com/mesh", DOMAIN_PATH, 253),
     description: text("a short string", /^/, 64),
@@ -106,7 +108,7 @@ const areDistinct: Rule<{ readonly listeners: readonly ListenerSpec[] }> = (
   }
 };
 
-export const GATEWAY = object(
+const GATEWAY = object(
   {
     gatewayClassName: OBJECT_NAME,
     listeners: list(LISTENER, { min: 1, max: 64, unique: "name" }),
@@ -125,7 +127,7 @@ export const GATEWAY = object(
   areDistinct,
 );
 
-export const LISTENER_SET = object(
+const LISTENER_SET = object(
   {
     parentRef: OBJECT_REF,
     listeners: list(LISTENER, { min: 1, max: 64, unique: "name" }),
@@ -138,3 +140,14 @@ export type GrantSpec = Infer<typeof REFERENCE_GRANT>;
 export type ListenerSpec = Infer<typeof LISTENER>;
 export type GatewaySpec = Infer<typeof GATEWAY>;
 export type ListenerSetSpec = Infer<typeof LISTENER_SET>;
+
+export const REFERENCE_GRANT_SCHEMA = gatewayKind(
+  "ReferenceGrant",
+  ["v1", "v1beta1", "v1alpha2"],
+  REFERENCE_GRANT,
+);
+export const GATEWAY_SCHEMA = gatewayKind("Gateway", ["v1", "v1beta1"], GATEWAY);
+export const LISTENER_SET_SCHEMA = gatewayKind("ListenerSet", ["v1"], LISTENER_SET);
+export const GATEWAY_CLASS_SCHEMA = gatewayKind("GatewayClass", ["v1", "v1beta1"], GATEWAY_CLASS, {
+  hasNamespace: false,
+});

@@ -14,6 +14,7 @@ import {
 import type { WallMillis } from "../../core/types.ts";
 import { conditions } from "./conditions.ts";
 import { durationMs } from "./duration.ts";
+import { ownKind } from "./kind-schema.ts";
 import { DURATION, OBJECT_NAME } from "./references.ts";
 import { TARGET_REFS } from "./targets.ts";
 
@@ -33,7 +34,7 @@ const TRUE = shaped<true>({ json: { const: true } }, (value, path, problems) => 
   if (value !== true) choice("true")(value, path, problems);
 });
 
-export const INJECTED_FAULT = object(
+const INJECTED_FAULT = object(
   {
     targetRefs: TARGET_REFS,
     expires: DURATION,
@@ -97,3 +98,5 @@ export function withoutEnded<Any extends Version>(
 ): readonly Any[] {
   return versions.map((each) => (hasEnded(each, wall) ? { ...each, object: null } : each));
 }
+
+export const INJECTED_FAULT_SCHEMA = ownKind(FAULT_KIND, INJECTED_FAULT);

@@ -1,4 +1,5 @@
 /** RateLimit: limits the traffic to a service, in total or per caller. */
+
 import {
   boolean,
   choice,
@@ -8,6 +9,7 @@ import {
   object,
   satisfying,
 } from "../../core/schema/schema.ts";
+import { ownKind } from "./kind-schema.ts";
 import { DURATION, HEADER_NAME } from "./references.ts";
 import { TARGET_REFS_WITH_ACTORS } from "./targets.ts";
 
@@ -63,7 +65,7 @@ const PER = object(
   },
 );
 
-export const RATE_LIMIT = object(
+const RATE_LIMIT = object(
   { targetRefs: TARGET_REFS_WITH_ACTORS, limit: LIMIT, per: PER, dryRun: boolean },
   ["targetRefs", "limit"],
   ({ limit, per }, blame) => {
@@ -80,3 +82,5 @@ export const RATE_LIMIT = object(
 );
 
 export type RateLimitSpec = Infer<typeof RATE_LIMIT>;
+
+export const RATE_LIMIT_SCHEMA = ownKind("RateLimit", RATE_LIMIT);

@@ -1,10 +1,13 @@
 /** HTTPRoute, GRPCRoute, TCPRoute and TLSRoute, standard and experimental channel. */
+import type { PolicyDocument } from "../../core/policy.ts";
+import type { Problem } from "../../core/schema/problem.ts";
 import {
   choice,
   type Infer,
   integer,
   list,
   object,
+  problemsIn,
   type Rule,
   refine,
   text,
@@ -12,6 +15,7 @@ import {
 import { blamePattern, conditions } from "./conditions.ts";
 import { durationMs } from "./duration.ts";
 import { GRPC_ROUTE_FILTERS, HTTP_ROUTE_FILTERS, METHOD } from "./filters.ts";
+import { gatewayKind } from "./kind-schema.ts";
 import {
   DURATION,
   filteredBackend,
@@ -117,7 +121,7 @@ const fewMatches: Rule<{ readonly rules?: readonly (HttpRuleSpec | GrpcRuleSpec)
   blame(`have ${count} matches; the limit is ${MATCHES_PER_ROUTE_MAX}: split the route`, "rules");
 };
 
-export const HTTP_ROUTE = object(
+const HTTP_ROUTE = object(
   {
     ...COMMON,
     hostnames: HOSTNAMES,
@@ -152,7 +156,7 @@ const GRPC_RULE = object({
   sessionPersistence: SESSION_PERSISTENCE,
 });
 
-export const GRPC_ROUTE = object(
+const GRPC_ROUTE = object(
   { ...COMMON, hostnames: HOSTNAMES, rules: list(GRPC_RULE, RULES) },
   [],
   fewMatches,
@@ -164,10 +168,8 @@ const STREAM_RULE = object(
 );
 const STREAM_RULES = list(STREAM_RULE, RULES);
 
-export const TCP_ROUTE = object({ ...COMMON, rules: STREAM_RULES }, ["rules"]);
-export const TLS_ROUTE = object({ ...COMMON, hostnames: HOSTNAMES, rules: STREAM_RULES }, [
-  "rules",
-]);
+const TCP_ROUTE = object({ ...COMMON, rules: STREAM_RULES }, ["rules"]);
+const TLS_ROUTE = object({ ...COMMON, hostnames: HOSTNAMES, rules: STREAM_RULES }, ["rules"]);
 
 export type HttpMatchSpec = Infer<typeof HTTP_MATCH>;
 export type GrpcMatchSpec = Infer<typeof GRPC_MATCH>;
@@ -178,3 +180,18 @@ export type RuleSpec = Omit<HttpRuleSpec, "matches">;
 export type RouteSpec = Omit<Infer<typeof HTTP_ROUTE>, "rules"> & {
   readonly rules?: readonly RuleSpec[];
 };
+
+export const HTTP_ROUTE_SCHEMA = gatewayKind(
+  "HTTPRoute",
+  ["v1", "v1beta1", "v1alpha2"],
+  HTTP_ROUTE,
+);
+export const GRPC_ROUTE_SCHEMA = gatewayKind("GRPCRoute", ["v1", "v1alpha2"], GRPC_ROUTE);
+export const TCP_ROUTE_SCHEMA = gatewayKind("TCPRoute", ["v1", "v1alpha2"], TCP_ROUTE);
+export const TLS_ROUTE_SCHEMA = gatewayKind("TLSRoute", ["v1", "v1alpha3", "v1alpha2"], TLS_ROUTE);
+
+const ROUTE_SCHEMAS = [HTTP_ROUTE_SCHEMA, GRPC_ROUTE_SCHEMA, TCP_ROUTE_SCHEMA, TLS_ROUTE_SCHEMA];
+
+export function problemsOfRoute({ kind, object: given }: PolicyDocument): readonly Problem[] {
+  return problemsIn(ROUTE_SCHEMAS.find((each) => each.kind === kind) ?? HTTP_ROUTE_SCHEMA, given);
+}

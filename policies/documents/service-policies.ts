@@ -2,6 +2,7 @@
  * ServicePolicy: settings of a service for callers and receivers. All fields except the targets are
  * optional.
  */
+
 import {
   choice,
   type Infer,
@@ -11,6 +12,7 @@ import {
   type Rule,
 } from "../../core/schema/schema.ts";
 import { conditions } from "./conditions.ts";
+import { ownKind } from "./kind-schema.ts";
 import { DURATION, HEADER_NAME } from "./references.ts";
 import { TARGET_REFS } from "./targets.ts";
 
@@ -41,7 +43,7 @@ const hashNeedsKey: Rule = ({ balancing, hashKey }, blame) => {
   }
 };
 
-export const SERVICE_POLICY = object(
+const SERVICE_POLICY = object(
   {
     targetRefs: TARGET_REFS,
     balancing: choice("Latency", "Hash"),
@@ -63,3 +65,5 @@ export const SERVICE_POLICY = object(
 );
 
 export type ServicePolicySpec = Infer<typeof SERVICE_POLICY>;
+
+export const SERVICE_POLICY_SCHEMA = ownKind("ServicePolicy", SERVICE_POLICY);

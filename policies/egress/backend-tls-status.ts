@@ -1,17 +1,17 @@
 /** The status of a BackendTLSPolicy: for each of its Services, and each Gateway that routes to one. */
+
 import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { InstanceView } from "../../core/view.ts";
 import { BACKEND_TLS_KIND } from "../documents/backend-tls.ts";
 import { type Condition, dated } from "../documents/condition.ts";
-import { isEnforceable } from "../documents/kinds.ts";
 import { compareAge, groupedBy, type PolicyIndex } from "../documents/policy-index.ts";
 import { parentOf } from "../gateways/attachment.ts";
 import { gatewaySecretOf, notReadable, readerIdsOf } from "../gateways/client-secret.ts";
 import { controllerOf } from "../gateways/gateway-status.ts";
 import { gatewayOf } from "../gateways/listener-sets.ts";
-import { isRoute, Route } from "../routes/route.ts";
+import { isValidRoute, Route } from "../routes/route.ts";
 import { backendsOf } from "../services/declarations.ts";
 import {
   authorityProblems,
@@ -31,9 +31,7 @@ const rivalsAt = groupedBy((policy) =>
   policy.kind === BACKEND_TLS_KIND ? tlsTargetsOf(policy).map((to) => rivalKey(policy, to)) : [],
 );
 const routesTo = groupedBy((document) =>
-  isRoute(document) && isEnforceable(document.object)
-    ? backendsOf(new Route(document)).map(({ service }) => service)
-    : [],
+  isValidRoute(document) ? backendsOf(new Route(document)).map(({ service }) => service) : [],
 );
 
 export function backendTlsStatus(

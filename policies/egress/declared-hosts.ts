@@ -1,13 +1,18 @@
 /** The servers outside the mesh that XBackends declare. */
+
 import { GrapevineError } from "../../core/errors.ts";
 import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ExternalHost, ExternalHosts, ExternalTls } from "../../core/router/external-hosts.ts";
+import { conforms } from "../../core/schema/schema.ts";
 import type { RegisteredProtocol, ServiceKey } from "../../core/types.ts";
 import { alternativeNamesOf } from "../documents/backend-tls.ts";
 import { authorityIn, configMapOf } from "../documents/certificate-authority.ts";
-import { EXTERNAL_HOST_KIND, type ExternalHostSpec } from "../documents/external-hosts.ts";
-import { problemsOf } from "../documents/kinds.ts";
+import {
+  EXTERNAL_HOST_KIND,
+  EXTERNAL_HOST_SCHEMA,
+  type ExternalHostSpec,
+} from "../documents/external-hosts.ts";
 import { compareAge, PolicyIndex } from "../documents/policy-index.ts";
 import { clientSecretOf, withClientSecret } from "../gateways/client-secret.ts";
 
@@ -30,7 +35,9 @@ export class DeclaredHosts implements ExternalHosts {
 
   constructor(documents: readonly PolicyDocument[]) {
     const declared = documents
-      .filter(({ kind, object }) => kind === EXTERNAL_HOST_KIND && problemsOf(object).length === 0)
+      .filter(
+        ({ kind, object }) => kind === EXTERNAL_HOST_KIND && conforms(EXTERNAL_HOST_SCHEMA, object),
+      )
       .sort(compareAge);
     const index = new PolicyIndex(declared.length === 0 ? [] : documents);
     this.all = declared.map((document) => hostOf(document, index));

@@ -7,6 +7,7 @@ import {
   neverAnswer,
   resetStream,
 } from "../../core/router/injected-faults.ts";
+import { conforms } from "../../core/schema/schema.ts";
 import type { Random } from "../../core/seams.ts";
 import type { AcceptStream, Carrier } from "../../core/stream/carrier.ts";
 import type { ServiceKey, WallMillis } from "../../core/types.ts";
@@ -17,9 +18,10 @@ import {
   endOf,
   FAULT_KIND,
   hasEnded,
+  INJECTED_FAULT_SCHEMA,
   type InjectedFaultSpec,
 } from "../documents/injected-faults.ts";
-import { OWN_GROUP, problemsOf } from "../documents/kinds.ts";
+import { OWN_GROUP } from "../documents/kind-schema.ts";
 import { targetsOf } from "../documents/targets.ts";
 import { type Condition, headerConditions, headersFit } from "../routes/conditions.ts";
 
@@ -63,7 +65,9 @@ export class FaultInjection {
     const wall = this.#options.wall();
     this.#faults = [...documents]
       .filter((document) => isInjectedFault(document) && !hasEnded(document, wall))
-      .filter((document) => former.has(document) || problemsOf(document.object).length === 0)
+      .filter(
+        (document) => former.has(document) || conforms(INJECTED_FAULT_SCHEMA, document.object),
+      )
       .map((document) => former.get(document) ?? this.#read(document));
   }
 

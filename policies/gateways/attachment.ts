@@ -2,7 +2,7 @@
  * Determines which listeners of a Gateway accept a route, and for which hosts, or why none does.
  */
 import type { PolicyDocument } from "../../core/policy.ts";
-import { GATEWAY_GROUP } from "../documents/kinds.ts";
+import { GATEWAY_GROUP } from "../documents/kind-schema.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import type { ParentRef } from "../documents/references.ts";
 import type { Route } from "../routes/route.ts";

@@ -6,7 +6,7 @@ import { isRecord } from "../../core/trust/fields.ts";
 import { authorityIn, isConfigMapRef } from "../documents/certificate-authority.ts";
 import { fieldsAt, valueAt } from "../documents/fields.ts";
 import { GATEWAY_TLS } from "../documents/gateway-tls.ts";
-import { GATEWAY_GROUP } from "../documents/kinds.ts";
+import { GATEWAY_GROUP } from "../documents/kind-schema.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import { PORT } from "../documents/references.ts";
 import { isGranted } from "./grants.ts";

@@ -2,7 +2,7 @@
 import type { PolicyDocument } from "../../core/policy.ts";
 import { type Condition, dated } from "../documents/condition.ts";
 import type { GatewaySpec } from "../documents/gateways.ts";
-import { GATEWAY_GROUP } from "../documents/kinds.ts";
+import { GATEWAY_GROUP } from "../documents/kind-schema.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import { isRoute, Route } from "../routes/route.ts";
 import { validateRoute } from "../routes/route-problem.ts";

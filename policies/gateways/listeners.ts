@@ -5,7 +5,7 @@
 import type { PolicyDocument } from "../../core/policy.ts";
 import { valueAt } from "../documents/fields.ts";
 import type { GatewaySpec, ListenerSpec } from "../documents/gateways.ts";
-import { GATEWAY_GROUP } from "../documents/kinds.ts";
+import { GATEWAY_GROUP } from "../documents/kind-schema.ts";
 import { compareAge, type PolicyIndex } from "../documents/policy-index.ts";
 import { groupOf } from "../documents/references.ts";
 import {

@@ -11,13 +11,14 @@ import type { PolicyDocument } from "../../core/policy.ts";
 import { KeyedBuckets } from "../../core/rate/keyed-buckets.ts";
 import type { SharedNumbers } from "../../core/rate/shared-numbers.ts";
 import { type Bucket, type Rate, TokenBucket } from "../../core/rate/token-bucket.ts";
+import { conforms } from "../../core/schema/schema.ts";
 import type { Clock } from "../../core/seams.ts";
 import type { Addressed } from "../../core/stream/opening-extension.ts";
 import { Pacer } from "../../core/stream/pacer.ts";
 import type { Millis, ServiceKey } from "../../core/types.ts";
 import { durationMs } from "../documents/duration.ts";
-import { OWN_GROUP, problemsOf } from "../documents/kinds.ts";
-import { quantity, type RateLimitSpec } from "../documents/rate-limits.ts";
+import { OWN_GROUP } from "../documents/kind-schema.ts";
+import { quantity, RATE_LIMIT_SCHEMA, type RateLimitSpec } from "../documents/rate-limits.ts";
 import { targetsOf } from "../documents/targets.ts";
 import type { SharedLimit } from "./exchange.ts";
 import type { Sharers } from "./portion.ts";
@@ -93,7 +94,7 @@ export class RateLimits implements InboundPolicy {
     const former = [...this.#services.values()].flat();
     const services = new Map<ServiceKey, Enforced[]>();
     for (const document of documents) {
-      if (!isRateLimit(document) || problemsOf(document.object).length > 0) continue;
+      if (!isRateLimit(document) || !conforms(RATE_LIMIT_SCHEMA, document.object)) continue;
       for (const service of targetsOf(document)) {
         const known = former.find((each) => each.document === document && each.service === service);
         const list = services.get(service) ?? [];
@@ -116,10 +117,6 @@ export class RateLimits implements InboundPolicy {
       return { labels: [policy, service, String(isDryRun)], value: refused };
     });
     return [{ ...RATE_LIMITED, series }];
-  }
-
-  policiesOf(service: ServiceKey): readonly PolicyDocument[] {
-    return (this.#services.get(service) ?? []).map(({ document }) => document);
   }
 
   follows({ isAccessOnly }: Addressed): boolean {
@@ -349,4 +346,18 @@ function keyOf(
   const address = head.field("x-forwarded-for")?.split(",").at(-1)?.trim() ?? "";
   // Programs on one host count as one source, identified by the host's agent.
   return address === "" || address.startsWith("127.") || address === "::1" ? peer : address;
+}
+
+export function describeLimit({ namespace, name, object }: PolicyDocument): string {
+  const { limit, per, dryRun } = object["spec"] as RateLimitSpec;
+  const { requests, bytes, concurrent, interval = "1s" } = limit;
+  const whose = per && (per.header ?? (per.caller === undefined ? "address" : "caller"));
+  const parts = [
+    requests === undefined
+      ? ""
+      : `${requests} requests per ${interval}${whose ? ` from each ${whose}` : ""}`,
+    concurrent === undefined ? "" : `${concurrent} at a time`,
+    bytes === undefined ? "" : `${bytes} bytes per ${interval}`,
+  ].filter((part) => part !== "");
+  return `RateLimit ${namespace}/${name}: ${parts.join(", ")}${dryRun === true ? " (dry run)" : ""}`;
 }

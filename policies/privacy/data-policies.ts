@@ -4,13 +4,14 @@ import { memoize } from "../../core/collections/memoize.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { DataRules, Privacy } from "../../core/privacy.ts";
 import type { DecisionRecord } from "../../core/record.ts";
+import { conforms } from "../../core/schema/schema.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { InstanceView, MeshView } from "../../core/view.ts";
 import type { CompiledRouting } from "../compiled-routing.ts";
-import { DATA_POLICY_KIND } from "../documents/data-policies.ts";
-import { isEnforceable, OWN_GROUP } from "../documents/kinds.ts";
+import { DATA_POLICY_KIND, DATA_POLICY_SCHEMA } from "../documents/data-policies.ts";
+import { OWN_GROUP } from "../documents/kind-schema.ts";
 import { targetsOf } from "../documents/targets.ts";
-import { isRoute, Route } from "../routes/route.ts";
+import { isValidRoute, Route } from "../routes/route.ts";
 import { backendsOf } from "../services/declarations.ts";
 import { CombinedRules, nameOf, specOf } from "./data-rules.ts";
 
@@ -46,7 +47,9 @@ export class DataPolicies implements Privacy {
   }
 
   compile(documents: readonly PolicyDocument[]): void {
-    const own = documents.filter((each) => isDataPolicy(each) && isEnforceable(each.object));
+    const own = documents.filter(
+      (each) => isDataPolicy(each) && conforms(DATA_POLICY_SCHEMA, each.object),
+    );
     this.isEmpty = own.length === 0;
     this.hasRegions = own.some((document) => specOf(document).regions !== undefined);
     this.#byName = new Map(own.map((document) => [nameOf(document), document]));
@@ -167,7 +170,7 @@ export class DataPolicies implements Privacy {
 }
 
 function gatewayBackendsOf(document: PolicyDocument): readonly ServiceKey[] {
-  if (!isRoute(document) || !isEnforceable(document.object)) return [];
+  if (!isValidRoute(document)) return [];
   const route = new Route(document);
   const isAtGateway = route.spec.parentRefs?.some(({ kind }) => kind !== "Service") === true;
   return isAtGateway ? backendsOf(route).map(({ service }) => service) : [];

@@ -57,3 +57,14 @@ export function isInside(document: PolicyDocument, region: string): boolean {
   const { regions } = specOf(document);
   return regions === undefined || (region !== "" && covers(regions, region));
 }
+
+export function describeData(policy: PolicyDocument): string {
+  const { paths, clientAddresses, regions, egress } = specOf(policy);
+  const effects = [
+    `records ${paths?.length ? "paths as templates" : "no paths"}, and keys as hashes`,
+    `client addresses ${(clientAddresses ?? "Masked").toLowerCase()}`,
+    ...(regions ? [`stays in ${regions.join(", ")}`] : []),
+    ...(egress ? [`removes ${egress.removeHeaders.join(", ")} on egress`] : []),
+  ];
+  return `DataPolicy ${policy.namespace}/${policy.name}: ${effects.join("; ")}`;
+}

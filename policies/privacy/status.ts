@@ -1,40 +1,29 @@
-/** What keeps a DataPolicy from holding everywhere, and what it shuts out. */
+/** The instances that a DataPolicy shuts out. */
+
 import type { PolicyDocument } from "../../core/policy.ts";
+import { conforms } from "../../core/schema/schema.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
 import { type Condition, listed } from "../documents/condition.ts";
-import { DATA_POLICY_KIND } from "../documents/data-policies.ts";
-import { isEnforceable } from "../documents/kinds.ts";
+import { DATA_POLICY_SCHEMA } from "../documents/data-policies.ts";
 import type { BackendObject } from "../documents/references.ts";
 import { targetsOf } from "../documents/targets.ts";
 import { backendOf } from "../routes/backends.ts";
-import { isRoute, parentService, Route, referencesOf } from "../routes/route.ts";
+import { isValidRoute, parentService, Route, referencesOf } from "../routes/route.ts";
+import { isDataPolicy } from "./data-policies.ts";
 import { isInside } from "./data-rules.ts";
 
 /** `documents`: those in force, whose routes may lead the requests of its targets to other services. */
-export function dataPolicyConditions(
+export function instancesShutOut(
   document: PolicyDocument,
   view: MeshView,
-  documents: readonly PolicyDocument[] = [],
+  documents: readonly PolicyDocument[],
 ): Condition[] {
-  const isReadable = isEnforceable(document.object);
-  const unaware = [...view.members.values()]
-    .filter(({ state }) => state === "alive" || state === "suspect")
-    .filter(({ self, kinds }) =>
-      self ? !isReadable : !kinds?.split(",").includes(DATA_POLICY_KIND),
-    )
-    .map(({ name, id }) => name || id);
-  const outside = isReadable ? instancesOutside(document, view, documents) : [];
-  const conditions: Condition[] = [];
-  if (unaware.length > 0) {
-    const message = `these agents do not know the policy and ignore it, so upgrade them: ${listed(unaware)}`;
-    conditions.push({ type: "Enforced", status: "False", reason: "UnknownToAgents", message });
-  }
-  if (outside.length > 0) {
-    const message = `these instances get no requests, because their hosts' certificates name none of its regions: ${listed(outside)}`;
-    conditions.push({ type: "Effective", status: "False", reason: "InstancesOutside", message });
-  }
-  return conditions;
+  if (!isDataPolicy(document) || !conforms(DATA_POLICY_SCHEMA, document.object)) return [];
+  const outside = instancesOutside(document, view, documents);
+  if (outside.length === 0) return [];
+  const message = `these instances get no requests, because their hosts' certificates name none of its regions: ${listed(outside)}`;
+  return [{ type: "Effective", status: "False", reason: "InstancesOutside", message }];
 }
 
 function instancesOutside(
@@ -58,7 +47,7 @@ function reachedFrom(
   isTarget: (key: ServiceKey) => boolean,
   document: PolicyDocument,
 ): ServiceKey[] {
-  if (!isRoute(document) || !isEnforceable(document.object)) return [];
+  if (!isValidRoute(document)) return [];
   const { spec, rules } = new Route(document);
   const parents = (spec.parentRefs ?? []).flatMap(
     (ref) => parentService(ref, document.namespace) ?? [],

@@ -1,7 +1,7 @@
 /** Reviews Gateways, and the objects that belong to them. */
 import { isRecord } from "../../core/trust/fields.ts";
 import { below, type Field, valueAt } from "../documents/fields.ts";
-import { API_VERSIONS, OWN_GROUP } from "../documents/kinds.ts";
+import { OWN_GROUP } from "../documents/kind-schema.ts";
 import { groupOf } from "../documents/references.ts";
 import { isOverruledSelector } from "../gateways/namespace-rules.ts";
 import { error, type Finding, warning } from "./finding.ts";
@@ -84,12 +84,15 @@ export function reviewGatewayClass(object: Field): readonly Finding[] {
   return noEffect(object, "spec.parametersRef", ": a GatewayClass has no parameters; remove it");
 }
 
-export function reviewGrant(grant: Field): readonly Finding[] {
+export function reviewGrant(
+  grant: Field,
+  apiVersions: Readonly<Record<string, string>>,
+): readonly Finding[] {
   const entries = [...below(grant, "spec.from.*"), ...below(grant, "spec.to.*")];
   return entries.flatMap(({ path, value }) => {
     if (!isRecord(value) || typeof value["kind"] !== "string") return [];
     const { kind } = value;
-    const version = Object.hasOwn(API_VERSIONS, kind) ? API_VERSIONS[kind] : undefined;
+    const version = Object.hasOwn(apiVersions, kind) ? apiVersions[kind] : undefined;
     const group = version?.slice(0, Math.max(0, version.indexOf("/")));
     if (group === undefined || group === OWN_GROUP) {
       const message = "has no effect; name a route, Gateway, ListenerSet, or what these refer to";

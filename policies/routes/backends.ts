@@ -5,7 +5,7 @@ import { parseActorType } from "../../core/actors/definition.ts";
 import { serviceKey } from "../../core/names.ts";
 import type { Backend } from "../../core/router/routing.ts";
 import { EXPERIMENTAL_GROUP, EXTERNAL_HOST_KIND } from "../documents/external-hosts.ts";
-import { OWN_GROUP } from "../documents/kinds.ts";
+import { OWN_GROUP } from "../documents/kind-schema.ts";
 import type { BackendObject } from "../documents/references.ts";
 import { ACTOR_KIND } from "../documents/targets.ts";
 

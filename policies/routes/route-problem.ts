@@ -1,5 +1,5 @@
 /** Returns why a route is not accepted, regardless of its parent. */
-import { problemsOf } from "../documents/kinds.ts";
+import { problemsOfRoute } from "../documents/routes.ts";
 import { SUPPORTED } from "./filters.ts";
 import type { Route } from "./route.ts";
 
@@ -19,7 +19,7 @@ export function validateRoute(route: Route): Problem | undefined {
 
 function findProblem(route: Route): Problem | undefined {
   const reason = "UnsupportedValue";
-  const [problem] = problemsOf(route.document.object);
+  const [problem] = problemsOfRoute(route.document);
   if (problem !== undefined)
     return { reason, message: `${problem.path.join(".")}: ${problem.message}` };
   const filters = route.rules.flatMap((rule) => [

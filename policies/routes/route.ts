@@ -1,11 +1,13 @@
 /** A route object of any kind, and the Services that it is attached to. */
+
 import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
-import { GATEWAY_GROUP } from "../documents/kinds.ts";
+import { GATEWAY_GROUP } from "../documents/kind-schema.ts";
 import { compareAge } from "../documents/policy-index.ts";
 import type { BackendObject, ParentRef } from "../documents/references.ts";
 import type { RouteSpec, RuleSpec } from "../documents/routes.ts";
+import { problemsOfRoute } from "../documents/routes.ts";
 
 /** If routes of several kinds are attached to a port, only the first kind in this order applies. */
 export const ROUTE_KINDS = ["GRPCRoute", "HTTPRoute", "TLSRoute", "TCPRoute"] as const;
@@ -71,4 +73,9 @@ export function referencesOf({
 }: Route["rules"][number]): BackendObject[] {
   const all = [...filters, ...backendRefs.flatMap((ref) => ref.filters ?? [])];
   return [...backendRefs, ...all.flatMap(({ requestMirror }) => requestMirror?.backendRef ?? [])];
+}
+
+/** A route that this version supports. */
+export function isValidRoute(document: PolicyDocument): boolean {
+  return isRoute(document) && problemsOfRoute(document).length === 0;
 }

@@ -10,10 +10,12 @@ import {
   SERVICE_DEFAULTS,
   type ServiceSettings,
 } from "../../core/router/service-settings.ts";
+import { conforms } from "../../core/schema/schema.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { durationMs } from "../documents/duration.ts";
-import { OWN_GROUP, problemsOf } from "../documents/kinds.ts";
+import { OWN_GROUP } from "../documents/kind-schema.ts";
 import type { ServicePolicySpec } from "../documents/service-policies.ts";
+import { SERVICE_POLICY_SCHEMA } from "../documents/service-policies.ts";
 import { targetsOf } from "../documents/targets.ts";
 import { headerConditions, headersFit } from "../routes/conditions.ts";
 import { RequestFacts } from "../routes/request-facts.ts";
@@ -94,9 +96,9 @@ export function compareAge(one: PolicyDocument, other: PolicyDocument): number {
  * then apply.
  */
 function readSettings(document: PolicyDocument): ServiceSettings | undefined {
-  if (problemsOf(document.object).length > 0) return undefined;
   const { namespace, name, object } = document;
-  const spec = object["spec"] as ServicePolicySpec;
+  if (!conforms(SERVICE_POLICY_SCHEMA, object)) return undefined;
+  const { spec } = object;
   const { locality = {}, retryBudget = {}, slowStart } = spec;
   const { slowStartMs, retryShare, retriesPerSecondMin } = SERVICE_DEFAULTS;
   return {

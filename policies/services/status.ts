@@ -4,7 +4,6 @@ import type { ServiceKey } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
 import { type Condition, dated } from "../documents/condition.ts";
 import { EXTERNAL_HOST_KIND } from "../documents/external-hosts.ts";
-import { attachmentOf } from "../documents/kinds.ts";
 import { groupedBy } from "../documents/policy-index.ts";
 import { ACTOR_KIND, targetOf, targetRefsOf, targetsOf } from "../documents/targets.ts";
 import { compareAge } from "./settings.ts";
@@ -57,7 +56,7 @@ export function emptyNamespace(
   { services }: MeshView,
   documents: readonly PolicyDocument[],
 ): Condition[] {
-  if (attachmentOf(document) === undefined || targetRefsOf(document).length > 0) return [];
+  if (targetRefsOf(document).length > 0) return [];
   const { namespace } = document;
   const offered =
     offeredNamespaces.get(services) ??

@@ -1,6 +1,8 @@
 /** Plays a scenario on a real mesh, with the arrivals that a simulated run of that seed has. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { Dialers } from "../../lab/real/dialers.ts";
+import { checksCallers } from "../../policies/kinds.ts";
 import { drawBelow, drawFloat, mix } from "../../sim/engine/draws.ts";
 import { arrivals } from "../arrivals.ts";
 import { inputError } from "../files/mesh-file.ts";
@@ -26,7 +28,7 @@ export function checkReal({ hosts, services, policies }: Mesh, { steps }: Scenar
     "several instances of a service on one host": [...services.values()].some(({ slots }) =>
       slots.some(({ number }) => number > 0),
     ),
-    "access policies": policies.some(({ kind }) => kind === "AccessPolicy"),
+    "access policies": policies.some(checksCallers),
     "killing or scaling instances": steps.some(
       (step) => step.on === "service" && ["kill", "scale"].includes(step.verb),
     ),

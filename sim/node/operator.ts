@@ -10,7 +10,7 @@ import {
   type SignedPolicy,
   signPolicy,
 } from "../../membership/policies/statement.ts";
-import { OWN_GROUP } from "../../policies/documents/kinds.ts";
+import { OWN_GROUP } from "../../policies/documents/kind-schema.ts";
 import { WALL_START } from "../engine/local-clock.ts";
 
 const YEAR_MS = 365 * 86_400_000;

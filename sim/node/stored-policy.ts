@@ -3,7 +3,7 @@ import type { PolicyObject } from "../../core/policy.ts";
 import type { Signer } from "../../core/seams.ts";
 import type { WallMillis } from "../../core/types.ts";
 import { acceptPolicy, nextVersion, signPolicy } from "../../membership/policies/statement.ts";
-import { keyOfObject } from "../../policies/documents/kinds.ts";
+import { keyOfObject } from "../../policies/kinds.ts";
 
 /** Creates a policy of a Grapevine `kind` for one service in the namespace "default". */
 export function storedPolicy(

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { WallMillis } from "../../core/types.ts";
-import { API_VERSIONS, keyOfObject } from "../../policies/documents/kinds.ts";
+import { API_VERSIONS, keyOfObject } from "../../policies/kinds.ts";
 import { reachOf } from "../../policies/reach.ts";
 
 const ROUTE = {

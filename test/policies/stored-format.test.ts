@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { WallMillis } from "../../core/types.ts";
-import { API_VERSIONS, keyOfObject } from "../../policies/documents/kinds.ts";
+import { API_VERSIONS, keyOfObject } from "../../policies/kinds.ts";
 import { FORMAT_MAX, storedFormatOf } from "../../policies/stored-format.ts";
 
 function stored(kind: string, name: string, spec: unknown): PolicyDocument {

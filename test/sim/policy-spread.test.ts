@@ -11,7 +11,7 @@ import {
   readPolicy,
   signPolicy,
 } from "../../membership/policies/statement.ts";
-import { keyOfObject } from "../../policies/documents/kinds.ts";
+import { keyOfObject } from "../../policies/kinds.ts";
 import { WALL_START } from "../../sim/engine/local-clock.ts";
 import type { Fleet } from "../../sim/node/fleet.ts";
 import { drawPlan } from "../../sim/plans/profiles.ts";

@@ -114,6 +114,15 @@ export const subfolderOrder: Rule = (files) =>
     });
   });
 
+/** The table of kinds imports the code of every kind, so the reverse would close a circle. */
+export const kindsUseTheirSchemas: Rule = (files) =>
+  files.flatMap(({ path, imports }) => {
+    if (folderOf(path) !== "policies" || subfolderOf(path) === undefined) return [];
+    return imports
+      .filter(({ target }) => target === "policies/kinds.ts")
+      .map(({ line }) => `${path}:${line}: use the kind's own schema, not the table of kinds`);
+  });
+
 /** A module that picks from all parts of the agent hides what it needs. */
 export const partsStayInDaemon: Rule = (files) =>
   files.flatMap(({ path, imports }) => {
@@ -307,6 +316,12 @@ export const names: Rule = (files) =>
     return problems;
   });
 
+/** Schemas and reviews are the entries of one table, and are tested through it. */
+const ENTERED_THROUGH: Readonly<Record<string, string>> = {
+  "policies/documents": "policies/kinds.ts",
+  "policies/review": "policies/kinds.ts",
+};
+
 /**
  * Every pure file that does something is run by a test of its own folder: the test imports it, or a
  * file of that folder which does. Parts of one machine are tested through the machine.
@@ -326,7 +341,10 @@ export const pureFilesAreTested: Rule = (files) => {
         if (target === undefined || typeOnly || seen.has(target)) continue;
         seen.add(target);
         const next = byPath.get(target);
-        const near = target.startsWith(`${folder}/`) || isFixtureOf(folder, target);
+        const near =
+          target.startsWith(`${folder}/`) ||
+          isFixtureOf(folder, target) ||
+          ENTERED_THROUGH[folder] === target;
         if (next !== undefined && near) waiting.push(next);
       }
     }

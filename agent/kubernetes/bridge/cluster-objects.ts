@@ -1,6 +1,7 @@
 /** The objects of the cluster that may become policies of the mesh. */
+
 import { READ_KEYS } from "../../../policies/documents/core-kinds.ts";
-import { ALL_VERSIONS } from "../../../policies/documents/kinds.ts";
+import { KINDS } from "../../../policies/kinds.ts";
 import type { KubernetesObject, Labels, Metadata } from "../objects.ts";
 import type { Watches } from "./watches.ts";
 
@@ -37,7 +38,7 @@ export class ClusterObjects {
   readonly #awaited = new Set<string>();
 
   constructor(watches: Watches, readsSecrets: boolean, onChange: (kind: string) => void) {
-    for (const [kind, versions] of Object.entries(ALL_VERSIONS)) {
+    for (const { kind, apiVersions } of KINDS.map(({ schema }) => schema)) {
       if (kind === "Secret" && !readsSecrets) {
         this.#byKind.set(kind, []);
         continue;
@@ -49,7 +50,7 @@ export class ClusterObjects {
         this.#awaited.delete(kind);
         onChange(kind);
       };
-      const paths = versions.map((version) => collectionOf(version, kind));
+      const paths = apiVersions.map((version) => collectionOf(version, kind));
       const trim = (item: ClusterObject) => trimmed(item, kind);
       watches.add(paths, { trim, onChange: take, onAbsent: () => take(undefined) });
     }

@@ -1,9 +1,9 @@
 /** Tells the verdict of objects that `kubectl` has taken, but that are not in force. Few people read their status. */
+
 import type { Condition } from "../../../policies/documents/condition.ts";
+import { kindOf } from "../../../policies/kinds.ts";
 import { platformTrouble, type Trouble } from "../node/troubles.ts";
 import { isOwnKind, type Selected, titleOfSource } from "./selection.ts";
-
-const PROTECTING = ["AccessPolicy", "DataPolicy"];
 
 export function refusedPolicies(outcomes: readonly Selected[]): Trouble[] {
   return outcomes.flatMap(({ source, refusal }) => {
@@ -15,7 +15,7 @@ export function refusedPolicies(outcomes: readonly Selected[]): Trouble[] {
       `Correct or delete it: kubectl --namespace ${metadata.namespace} edit ${kind.toLowerCase()}/${metadata.name}`,
     );
     const mayPass = refusal.reason !== "Invalid";
-    return { ...trouble, isCritical: PROTECTING.includes(kind), mayPass };
+    return { ...trouble, isCritical: kindOf(source)?.protection !== "none", mayPass };
   });
 }
 

@@ -2,16 +2,18 @@
  * Turns the mesh's status of an object into that of Kubernetes: with the cluster's generation, one
  * condition of each type, unchanged times for unchanged conditions, and the entries of other controllers.
  */
+
 import { isDeepStrictEqual } from "node:util";
 import type { PolicyDocument } from "../../../core/policy.ts";
 import { formatUtc } from "../../../core/trust/utc.ts";
 import { BACKEND_TLS_KIND } from "../../../policies/documents/backend-tls.ts";
 import type { Condition } from "../../../policies/documents/condition.ts";
 import { EXTERNAL_HOST_KIND } from "../../../policies/documents/external-hosts.ts";
-import { GATEWAY_GROUP, OWN_GROUP } from "../../../policies/documents/kinds.ts";
+import { GATEWAY_GROUP, OWN_GROUP } from "../../../policies/documents/kind-schema.ts";
 import type { ParentRef } from "../../../policies/documents/references.ts";
 import { isGatewayRef } from "../../../policies/gateways/attachment.ts";
 import { GATEWAY_CONTROLLER } from "../../../policies/gateways/gateway-status.ts";
+import { checksCallers } from "../../../policies/kinds.ts";
 import { hasStatus, type KubernetesApi } from "../../../transport/kubernetes/api.ts";
 import { GATEWAY_LABEL } from "../installation.ts";
 import { type ClusterObject, type Fields, pathOf } from "./cluster-objects.ts";
@@ -130,7 +132,7 @@ export function statusPatchOf(
 
 /** An AccessPolicy for a whole namespace guards its pods, even if it has no Service. */
 function holdsInCluster({ reason }: Condition, { kind, spec }: ClusterObject): boolean {
-  if (kind !== "AccessPolicy" || reason !== "TargetNotFound") return true;
+  if (!checksCallers({ kind }) || reason !== "TargetNotFound") return true;
   const targets = spec?.["targetRefs"];
   return Array.isArray(targets) && targets.length > 0;
 }

@@ -1,9 +1,11 @@
 /** Keeps the agent of a node in line with the plans of its model. */
+
 import { type FSWatcher, watch } from "node:fs";
 import { haveSameItems, reusing } from "../../../core/collections/reuse.ts";
 import type { PolicyDocument } from "../../../core/policy.ts";
 import type { MeshView } from "../../../core/view.ts";
 import type { Concern } from "../../../observe/report.ts";
+import { checksCallers } from "../../../policies/kinds.ts";
 import { type NetworkState, POD_SERVICE } from "../../../policies/network/contract.ts";
 import { isService } from "../../../policies/services/declarations.ts";
 import type { Capture } from "../../capture/capture.ts";
@@ -186,7 +188,7 @@ export class NodeAgent {
   #plan(objects: Objects): Plan {
     const { view, rights } = this.#options;
     const policies = this.#withoutServices(this.#options.policies());
-    const access = this.#isGuarding ? policies.filter(({ kind }) => kind === "AccessPolicy") : [];
+    const access = this.#isGuarding ? policies.filter(checksCallers) : [];
     return this.#model.plan({
       objects,
       nowMs: performance.now(),

@@ -9,7 +9,7 @@ import { SeededRandom } from "../../../core/random.ts";
 import type { Millis, WallMillis } from "../../../core/types.ts";
 import { PolicyReplica } from "../../../membership/policies/replica.ts";
 import { CompiledRouting } from "../../../policies/compiled-routing.ts";
-import { API_VERSIONS } from "../../../policies/documents/kinds.ts";
+import { API_VERSIONS } from "../../../policies/kinds.ts";
 import { KeySigner, KeyVerifier, newSeed } from "../../../transport/identity/signing.ts";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "../../integration/example-certificate.ts";
 import { meshView } from "../views.ts";

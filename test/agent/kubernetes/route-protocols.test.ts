@@ -3,7 +3,7 @@ import { protocolOf } from "../../../agent/kubernetes/node/instances.ts";
 import { RouteProtocols } from "../../../agent/kubernetes/node/route-protocols.ts";
 import type { Service } from "../../../agent/kubernetes/objects.ts";
 import type { PolicyDocument } from "../../../core/policy.ts";
-import { GATEWAY_GROUP as group } from "../../../policies/documents/kinds.ts";
+import { GATEWAY_GROUP as group } from "../../../policies/documents/kind-schema.ts";
 
 const PORTS = [
   { port: 1 },

@@ -10,7 +10,7 @@ import {
 } from "../../../agent/kubernetes/bridge/selection.ts";
 import { statusPatchOf } from "../../../agent/kubernetes/bridge/status.ts";
 import { CRDS_FILE, customResourceDefinitions } from "../../../packaging/reference/crds.ts";
-import { API_VERSIONS } from "../../../policies/documents/kinds.ts";
+import { API_VERSIONS } from "../../../policies/kinds.ts";
 
 const CREATED = "2026-01-01T00:00:00Z";
 const LISTENERS = [{ name: "http", port: 80, protocol: "HTTP" }];

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { validateUpdate } from "../../../agent/policies/broken-updates.ts";
 import { readPolicyText } from "../../../agent/policies/policy-file.ts";
 import { withReadKeys } from "../../../agent/policies/read-keys.ts";
-import { judgeSupposed } from "../../../policies/access/supposed-call.ts";
+import { judgeSupposed } from "../../../policies/supposed-call.ts";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "../../integration/example-certificate.ts";
 import { accessPolicy } from "../../policies/access/fixture.ts";
 import { gateway, listener, statusFor } from "../../policies/gateways/fixture.ts";

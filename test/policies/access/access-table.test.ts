@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import type { PolicyDocument } from "../../../core/policy.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import { AccessTable } from "../../../policies/access/access-table.ts";
-import { problemsOf } from "../../../policies/documents/kinds.ts";
+import { problemsOf } from "../../../policies/kinds.ts";
 import { accessPolicy } from "./fixture.ts";
 
 const ORDERS = "shop/orders" as ServiceKey;

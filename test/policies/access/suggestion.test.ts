@@ -2,8 +2,8 @@ import { expect, it } from "vitest";
 import type { ServiceKey } from "../../../core/types.ts";
 import { SeenCallers } from "../../../policies/access/seen-callers.ts";
 import { suggestPolicies } from "../../../policies/access/suggestion.ts";
-import { judgeSupposed } from "../../../policies/access/supposed-call.ts";
-import { problemsOf } from "../../../policies/documents/kinds.ts";
+import { problemsOf } from "../../../policies/kinds.ts";
+import { judgeSupposed } from "../../../policies/supposed-call.ts";
 
 it("suggested policies admit exactly the callers seen", () => {
   const seen = new SeenCallers();

@@ -1,5 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { classifyForeign } from "../../../policies/documents/foreign-kinds.ts";
+import { API_VERSIONS } from "../../../policies/kinds.ts";
 
 describe("objects of other systems", () => {
   it.each([
@@ -14,7 +15,7 @@ describe("objects of other systems", () => {
     ["networking.k8s.io/v1", "Ingress", "a Gateway"],
   ])("are refused if they are policies: %s %s", (apiVersion, kind, instead) => {
     const message = expect.stringContaining(`instead use ${instead}`);
-    expect(classifyForeign({ apiVersion, kind }, () => false)).toEqual({
+    expect(classifyForeign({ apiVersion, kind }, API_VERSIONS)).toEqual({
       action: "refuse",
       message,
       kind,
@@ -28,7 +29,7 @@ it("refuses an annotation with which Linkerd closes a namespace or a workload", 
     { apiVersion: "v1", kind: "Namespace", metadata },
     { apiVersion: "apps/v1", kind: "Deployment", spec: { template: { metadata } } },
   ];
-  expect(objects.map((object) => classifyForeign(object, () => false)?.action)).toEqual([
+  expect(objects.map((object) => classifyForeign(object, API_VERSIONS)?.action)).toEqual([
     "refuse",
     "refuse",
   ]);
@@ -69,5 +70,5 @@ it.each([
     "skip",
   ],
 ])("judges an object without a target: %s %s %j", (apiVersion, kind, spec, action) => {
-  expect(classifyForeign({ apiVersion, kind, spec }, () => false)).toMatchObject({ action, kind });
+  expect(classifyForeign({ apiVersion, kind, spec }, API_VERSIONS)).toMatchObject({ action, kind });
 });

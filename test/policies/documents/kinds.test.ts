@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { durationMs } from "../../../policies/documents/duration.ts";
-import { contentOf, keyOfObject, problemsOf } from "../../../policies/documents/kinds.ts";
+import { contentOf, keyOfObject, problemsOf } from "../../../policies/kinds.ts";
 
 const route = (spec: object, more: object = {}) => ({
   apiVersion: "gateway.networking.k8s.io/v1",

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import type { WallMillis } from "../../../core/types.ts";
 import { endOf, hasEnded, withoutEnded } from "../../../policies/documents/injected-faults.ts";
-import { problemsOf } from "../../../policies/documents/kinds.ts";
 import { quantity } from "../../../policies/documents/rate-limits.ts";
+import { problemsOf } from "../../../policies/kinds.ts";
 
 const policy = (kind: string, spec: object) => ({
   apiVersion: "grapevine.dev/v1",

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import type { PolicyDocument, PolicyObject } from "../../../core/policy.ts";
 import type { ServiceKey, WallMillis } from "../../../core/types.ts";
-import { keyOfObject, problemsOf } from "../../../policies/documents/kinds.ts";
 import { PolicyIndex } from "../../../policies/documents/policy-index.ts";
 import { DeclaredHosts } from "../../../policies/egress/declared-hosts.ts";
 import { externalHostStatus } from "../../../policies/egress/status.ts";
+import { keyOfObject, problemsOf } from "../../../policies/kinds.ts";
 
 const external = (namespace: string, spec: object, createdAt = 1) =>
   document(createdAt, {

@@ -1,11 +1,14 @@
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import type { DecisionRecord, Draft } from "../../../core/record.ts";
 import { redactRecord } from "../../../core/redaction.ts";
 import type { NodeId, ServiceKey } from "../../../core/types.ts";
 import type { MeshView } from "../../../core/view.ts";
-import { problemsOf } from "../../../policies/documents/kinds.ts";
+import type { Condition } from "../../../policies/documents/condition.ts";
+import { PolicyIndex } from "../../../policies/documents/policy-index.ts";
+import { problemsOf } from "../../../policies/kinds.ts";
 import { Residency } from "../../../policies/privacy/residency.ts";
-import { dataPolicyConditions } from "../../../policies/privacy/status.ts";
+import { instancesShutOut } from "../../../policies/privacy/status.ts";
+import { statusOf } from "../../../policies/status.ts";
 import { storedFormatOf } from "../../../policies/stored-format.ts";
 import { decisionRecord } from "../../agent/telemetry/record.ts";
 import { instanceView, memberView, meshView } from "../../agent/views.ts";
@@ -139,8 +142,11 @@ it("names the agents that ignore it, and the instances that it shuts out", () =>
     memberView("far", { ...current, certifiedRegion: "us-1" }),
   ];
   const instances = ["new", "far"].map((agent) => instanceView("web", `web-${agent}`, agent));
-  const conditions = dataPolicyConditions(EU, meshView({ members, instances }));
+  const view = meshView({ members, instances });
+  expect(instancesShutOut(EU, meshView({ members }), [])).toEqual([]);
+  const facts = { view, ports: () => [80], hostsOf: vi.fn(), excludedFrom: () => [] };
+  const conditions = statusOf(EU, [], new PolicyIndex([]), facts)["conditions"] as Condition[];
   expect(conditions.map(({ reason, message }) => `${reason}:${message.split(":").at(-1)}`)).toEqual(
-    ["UnknownToAgents: old", "InstancesOutside: default/web/web-far on far"],
+    ["Accepted:", "UnknownToAgents: old", "InstancesOutside: default/web/web-far on far"],
   );
 });

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { PolicyDocument } from "../../../core/policy.ts";
 import type { ServiceKey, WallMillis } from "../../../core/types.ts";
-import { API_VERSIONS, keyOfObject } from "../../../policies/documents/kinds.ts";
+import { API_VERSIONS, keyOfObject } from "../../../policies/kinds.ts";
 import { checkRequirements, servicesNamedBy } from "../../../policies/requirements/check.ts";
 import { problemsOfRequirements, type Requirement } from "../../../policies/requirements/schema.ts";
 

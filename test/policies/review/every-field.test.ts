@@ -9,15 +9,15 @@ import type { Path } from "../../../core/schema/problem.ts";
 import type { Schema } from "../../../core/schema/schema.ts";
 import { isRecord } from "../../../core/trust/fields.ts";
 import { type Field, fieldsAt } from "../../../policies/documents/fields.ts";
+import { slipsOf } from "../../../policies/documents/slips.ts";
 import {
   API_VERSIONS,
   contentOf,
   keyOfObject,
   problemsOf,
+  reviewOf,
   schemaOfKind,
-} from "../../../policies/documents/kinds.ts";
-import { slipsOf } from "../../../policies/documents/slips.ts";
-import { reviewOf } from "../../../policies/review/review.ts";
+} from "../../../policies/kinds.ts";
 import { behaviorOf, meshWith, statusIn } from "./behavior.ts";
 import { SAMPLES } from "./samples.ts";
 

@@ -1,7 +1,7 @@
 /** Objects of every kind as the mesh stores them, in the namespace shop. */
 import type { PolicyDocument, PolicyObject } from "../../../core/policy.ts";
 import type { WallMillis } from "../../../core/types.ts";
-import { API_VERSIONS, keyOfObject } from "../../../policies/documents/kinds.ts";
+import { API_VERSIONS, keyOfObject } from "../../../policies/kinds.ts";
 
 const CLUSTER_SCOPED = ["GatewayClass", "Namespace"];
 

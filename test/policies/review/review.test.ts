@@ -3,8 +3,7 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { parseAllDocuments } from "yaml";
 import type { PolicyObject } from "../../../core/policy.ts";
-import { API_VERSIONS, problemsOf } from "../../../policies/documents/kinds.ts";
-import { reviewOf } from "../../../policies/review/review.ts";
+import { API_VERSIONS, problemsOf, reviewOf } from "../../../policies/kinds.ts";
 import {
   externalHost,
   gateway,

@@ -2,13 +2,13 @@
 import { describe, expect, it } from "vitest";
 import type { PolicyObject } from "../../../core/policy.ts";
 import { SeededRandom } from "../../../core/random.ts";
-import { problemsOf } from "../../../policies/documents/kinds.ts";
 import { PolicyIndex } from "../../../policies/documents/policy-index.ts";
 import { targetsOf } from "../../../policies/documents/targets.ts";
 import { DeclaredHosts } from "../../../policies/egress/declared-hosts.ts";
 import { gatewayPorts } from "../../../policies/gateways/gateway-routing.ts";
 import { isGranted } from "../../../policies/gateways/grants.ts";
 import { listenerSetsOf } from "../../../policies/gateways/listener-sets.ts";
+import { problemsOf } from "../../../policies/kinds.ts";
 import { GROUP, reasons, statusFor } from "../gateways/fixture.ts";
 import { backend, request, routing } from "../routes/fixture.ts";
 import {

@@ -5,7 +5,7 @@ import { parseAllDocuments } from "yaml";
 import type { PolicyDocument, PolicyObject } from "../../../core/policy.ts";
 import { SERVICE_DEFAULTS } from "../../../core/router/service-settings.ts";
 import type { ServiceKey, WallMillis } from "../../../core/types.ts";
-import { problemsOf } from "../../../policies/documents/kinds.ts";
+import { problemsOf } from "../../../policies/kinds.ts";
 import { SettingsTable } from "../../../policies/services/settings.ts";
 
 const page = readFileSync(new URL("../../../docs/guides/resilience.md", import.meta.url), "utf8");

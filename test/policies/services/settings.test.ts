@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import type { PolicyDocument, PolicyObject } from "../../../core/policy.ts";
 import { SERVICE_DEFAULTS } from "../../../core/router/service-settings.ts";
 import type { ServiceKey, WallMillis } from "../../../core/types.ts";
-import { problemsOf } from "../../../policies/documents/kinds.ts";
+import { problemsOf } from "../../../policies/kinds.ts";
 import { SettingsTable } from "../../../policies/services/settings.ts";
 import { attachedStatus } from "../../../policies/services/status.ts";
 

@@ -1,12 +1,12 @@
 /** Evaluates a hypothetical call, so that policies can be tested before they are applied. */
-import { serviceKey } from "../../core/names.ts";
-import type { PolicyDocument, PolicyObject } from "../../core/policy.ts";
-import { SeededRandom } from "../../core/random.ts";
-import type { ServiceKey, WallMillis } from "../../core/types.ts";
-import { CompiledRouting } from "../compiled-routing.ts";
-import { keyOfObject } from "../documents/kinds.ts";
-import { AccessTable } from "./access-table.ts";
-import type { AccessVerdict } from "./rule-set.ts";
+import { serviceKey } from "../core/names.ts";
+import type { PolicyDocument, PolicyObject } from "../core/policy.ts";
+import { SeededRandom } from "../core/random.ts";
+import type { ServiceKey, WallMillis } from "../core/types.ts";
+import { AccessTable } from "./access/access-table.ts";
+import type { AccessVerdict } from "./access/rule-set.ts";
+import { CompiledRouting } from "./compiled-routing.ts";
+import { keyOfObject } from "./kinds.ts";
 
 const HTTP_PORT = 80;
 
