@@ -1,12 +1,11 @@
 /** Reads the files that `--file` names, for the `policy` commands. */
-import { readFileSync } from "node:fs";
+
 import { resolve } from "node:path";
-import { buffer } from "node:stream/consumers";
 import { isDeepStrictEqual } from "node:util";
+import { readFileText, readStreamText } from "../agent/config/input-limits.ts";
 import type { PolicyFile } from "../agent/policies/policy-file.ts";
 import { withReadKeys } from "../agent/policies/read-keys.ts";
 import { GrapevineError } from "../core/errors.ts";
-import { decodeFileText } from "../core/file-text.ts";
 import type { PolicyObject } from "../core/policy.ts";
 import { type Call, type Flag, usageError } from "./command.ts";
 
@@ -51,6 +50,7 @@ export async function readPolicyFiles(call: Call, isDeletion = false): Promise<P
   if (found.foreign.length > 0) {
     warn(call, `skipped ${found.foreign.join(", ")}, whose format Grapevine does not read`);
   }
+  for (const warning of found.warnings) warn(call, warning);
   const skipKinds = values.many("skip-kind").flatMap((kinds) => kinds.split(","));
   const files: PolicyFile[] = [];
   for (const path of found.files) {
@@ -113,13 +113,16 @@ function duplicatesIn(files: readonly PolicyFile[], fallback = "default"): reado
   );
 }
 
-async function readText({ terminal }: Call, path: string): Promise<string> {
+/** Reads a file, or standard input for "-". */
+export async function readText({ terminal }: Call, path: string): Promise<string> {
   try {
-    // Its descriptor may be non-blocking, and then cannot be read like a file.
-    if (path === "-") return decodeFileText(await buffer(process.stdin));
-    return decodeFileText(readFileSync(resolve(terminal.folder, path)));
+    if (path === "-") return await readStreamText(process.stdin);
+    return readFileText(resolve(terminal.folder, path));
   } catch (cause) {
-    const { message } = cause as Error;
-    throw new GrapevineError("not_found", `${path} cannot be read: ${message}`, { cause });
+    const code = cause instanceof GrapevineError ? "policy_invalid" : "not_found";
+    const name = path === "-" ? "standard input" : path;
+    throw new GrapevineError(code, `${name} cannot be read: ${(cause as Error).message}`, {
+      cause,
+    });
   }
 }

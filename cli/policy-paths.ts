@@ -1,9 +1,10 @@
 /** Finds the files that the paths of `--file` stand for: themselves, a directory's, or a kustomization's. */
-import { readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
+
+import { readdirSync, realpathSync, statSync } from "node:fs";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
-import { parse } from "yaml";
+import { readFileText } from "../agent/config/input-limits.ts";
+import { readSingleYaml } from "../agent/config/yaml.ts";
 import { GrapevineError } from "../core/errors.ts";
-import { decodeFileText } from "../core/file-text.ts";
 import { isRecord } from "../core/trust/fields.ts";
 
 export interface FoundFiles {
@@ -13,6 +14,8 @@ export interface FoundFiles {
   readonly unread: readonly string[];
   /** Files of directories that may hold policies, in a format that is not read. */
   readonly foreign: readonly string[];
+  /** About the text of kustomizations. */
+  readonly warnings: readonly string[];
 }
 
 const POLICY_FILE = /\.(?:ya?ml|json|jsonl|ndjson)$/i;
@@ -44,6 +47,7 @@ class Search implements FoundFiles {
   readonly files: string[] = [];
   readonly unread: string[] = [];
   readonly foreign: string[] = [];
+  readonly warnings: string[] = [];
   /** How often a file or something already seen was reached. */
   visits = 0;
   readonly #folder: string;
@@ -99,12 +103,16 @@ class Search implements FoundFiles {
       const remedy = `let kustomize render it: kubectl kustomize ${dirname(path)} | ${APPLY}`;
       return new GrapevineError("policy_invalid", `${path} ${why}; ${remedy}`);
     };
-    let content: unknown;
+    let text: string;
     try {
-      content = parse(decodeFileText(readFileSync(resolve(this.#folder, path))), { merge: true });
+      text = readFileText(resolve(this.#folder, path));
     } catch (cause) {
       throw new GrapevineError("policy_invalid", `${path}: ${(cause as Error).message}`, { cause });
     }
+    const { documents, problems, warnings } = readSingleYaml(text, path);
+    if (problems.length > 0) throw new GrapevineError("policy_invalid", problems.join("\n"));
+    this.warnings.push(...warnings);
+    const content = documents[0]?.value;
     if (!isRecord(content)) throw refuse("lists no resources");
     const others = Object.keys(content).filter((key) => !PLAIN_KEYS.includes(key));
     if (others.length > 0) throw refuse(`transforms its resources (${others.join(", ")})`);

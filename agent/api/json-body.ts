@@ -1,5 +1,8 @@
 /** Reads the body of a request as JSON, with a size limit and the position of syntax errors. */
+
 import type { IncomingMessage } from "node:http";
+import { TOO_DEEP } from "../config/input-limits.ts";
+import { outlineJson } from "../config/json-stream.ts";
 import { ApiError } from "./problem.ts";
 
 /** Far more than the largest registration. */
@@ -37,19 +40,24 @@ function decodeUtf8(bytes: Uint8Array): string {
 
 /** Parses JSON; throws `invalid_argument` with line and column. */
 export function parseJson(text: string): unknown {
+  const tooDeepAt = outlineJson(text)?.tooDeepAt;
+  if (tooDeepAt !== undefined) {
+    throw new ApiError("invalid_argument", `the body at ${placeOf(text, tooDeepAt)}: ${TOO_DEEP}`);
+  }
   try {
     return JSON.parse(text);
   } catch {
     const position = jsonErrorPosition(text);
-    const before = text.slice(0, position).split("\n");
-    const column = (before.at(-1)?.length ?? 0) + 1;
     const found =
       position >= text.length ? "it ends too early" : `unexpected ${shown(text, position)}`;
-    throw new ApiError(
-      "invalid_argument",
-      `the body is not valid JSON: ${found} at line ${before.length}, column ${column}`,
-    );
+    const message = `the body is not valid JSON: ${found} at ${placeOf(text, position)}`;
+    throw new ApiError("invalid_argument", message);
   }
+}
+
+function placeOf(text: string, position: number): string {
+  const before = text.slice(0, position).split("\n");
+  return `line ${before.length}, column ${(before.at(-1)?.length ?? 0) + 1}`;
 }
 
 function shown(text: string, position: number): string {

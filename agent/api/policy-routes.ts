@@ -5,6 +5,7 @@ import { isMeshHost, meshHostOf } from "../../core/names.ts";
 import type { PolicyObject } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import type { MeshView } from "../../core/view.ts";
+import { INPUT_BYTES_MAX } from "../config/input-limits.ts";
 import type { PolicyPage } from "../observe/policy-page.ts";
 import type { PolicyVersions } from "../observe/policy-versions.ts";
 import type { PolicyAdministration, PolicyChange } from "../policies/administration.ts";
@@ -13,7 +14,6 @@ import { ApiError, invalidBody } from "./problem.ts";
 import { type ApiCall, type Route, readBodyFields, route, throwProblems } from "./route.ts";
 
 /** A folder of policies can be applied at once. */
-const BODY_BYTES_MAX = 16 * 1024 * 1024;
 const OBJECTS_MAX = 8_192;
 const NAME = ["kind", "namespace", "name"];
 const KEY = ["group", ...NAME];
@@ -28,7 +28,7 @@ interface Sources {
 
 export function policyRoutes(sources: Sources): Route[] {
   const { policies } = sources;
-  const change = { query: ["namespace"], bodyBytesMax: BODY_BYTES_MAX };
+  const change = { query: ["namespace"], bodyBytesMax: INPUT_BYTES_MAX };
   return [
     route("GET /v1/policies", (call) => list(policies, call), { query: NAME }),
     route("PUT /v1/policies", (call) => apply(policies, call), change),

@@ -3,26 +3,17 @@
  * once, with file, line and column. Durations, addresses and names must be strings, as on the
  * command line: a number in their place is an error, not converted.
  */
-import { readFileSync, statSync } from "node:fs";
+
 import { dirname } from "node:path";
-import {
-  isAlias,
-  isMap,
-  isScalar,
-  isSeq,
-  LineCounter,
-  type Node,
-  parseDocument,
-  type YAMLMap,
-} from "yaml";
-import { decodeFileText } from "../../core/file-text.ts";
+import { isMap, isScalar, isSeq, type Node, type YAMLMap } from "yaml";
 import { closest } from "../../core/schema/closest.ts";
 import { kindOf } from "../registrations/fields.ts";
 import type { Registration } from "../registrations/registration.ts";
 import { readDeclared } from "./declared.ts";
 import type { Given, GivenText } from "./given.ts";
+import { readFileText } from "./input-limits.ts";
 import { SETTING_KEYS, SETTINGS, type SettingKey } from "./settings.ts";
-import { explainYamlErrors, problemOfEncoding } from "./yaml-errors.ts";
+import { readSingleYaml, type YamlDocument } from "./yaml.ts";
 
 /** Far more than any configuration; prevents a wrong path from filling memory. */
 const CONFIG_BYTES_MAX = 1024 * 1024;
@@ -41,8 +32,7 @@ export interface ConfigFile {
 export function readConfigFile(path: string): ConfigFile {
   let text: string;
   try {
-    if (statSync(path).size > CONFIG_BYTES_MAX) return failed(`${path}: is larger than 1 MiB`);
-    text = decodeFileText(readFileSync(path));
+    text = readFileText(path, CONFIG_BYTES_MAX);
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
     return failed(
@@ -56,67 +46,47 @@ export function readConfigFile(path: string): ConfigFile {
 
 /** Exported for tests, which need no files this way. */
 export function readConfigText(text: string, path: string): ConfigFile {
-  const problem = problemOfEncoding(text);
-  if (problem !== "") return failed(`${path}: ${problem}`);
-  return new YamlReader(text, path).read();
+  const { documents, problems, warnings } = readSingleYaml(text, path);
+  const [document] = documents;
+  // An unknown tag is only a warning in other files, but an error here.
+  const errors = [...problems, ...warnings];
+  if (document !== undefined && errors.length === 0)
+    return new SettingsReader(document, path).read();
+  return { given: new Map(), services: [], problems: errors };
 }
 
 function failed(problem: string): ConfigFile {
   return { given: new Map(), services: [], problems: [problem] };
 }
 
-/** Locates nodes in a parsed file. */
-export interface Places {
-  /** "FILE:LINE:COLUMN" of the node. */
-  of(node: Node | null | undefined): string;
-}
-
 type Mapping = YAMLMap<Node, Node | null>;
 
-class YamlReader implements Places {
-  readonly #source: string;
+class SettingsReader {
+  readonly #document: YamlDocument;
   readonly #path: string;
-  readonly #lines = new LineCounter();
-  readonly #document: ReturnType<typeof parseDocument>;
   readonly #given = new Map<SettingKey, GivenText[]>();
   readonly #problems: string[] = [];
 
-  constructor(text: string, path: string) {
-    this.#source = text;
+  constructor(document: YamlDocument, path: string) {
+    this.#document = document;
     this.#path = path;
-    this.#document = parseDocument(text, {
-      lineCounter: this.#lines,
-      prettyErrors: false,
-      strict: true,
-      merge: true,
-    });
-  }
-
-  of(node: Node | null | undefined): string {
-    return this.#at(node?.range?.[0] ?? 0);
   }
 
   read(): ConfigFile {
-    // An unknown tag is only a warning to the library, but an error here.
-    const { errors, warnings } = this.#document;
-    for (const { message, offset } of explainYamlErrors(this.#source, [...errors, ...warnings])) {
-      this.#problems.push(`${this.#at(offset)}: ${message}`);
-    }
-    if (this.#problems.length > 0) return this.#result([]);
-    const root = this.#document.contents;
-    if (root === null || (isScalar(root) && root.value === null)) return this.#result([]);
+    const { root } = this.#document;
     if (!isMap<Node, Node | null>(root)) {
-      this.#problems.push(`${this.of(root)}: expects KEY: VALUE lines, such as bind: 0.0.0.0:7946`);
+      this.#problems.push(
+        `${this.#of(root)}: expects KEY: VALUE lines, such as bind: 0.0.0.0:7946`,
+      );
       return this.#result([]);
     }
     let services: readonly Registration[] = [];
-    for (const [name, { key, value }] of this.#pairsOf(root)) {
-      const node = this.#resolve(value);
+    for (const [name, { key, value: node }] of pairsOf(root)) {
       const known = SETTING_KEYS.find((candidate) => candidate === name);
       if (known !== undefined) {
         this.#setting(known, node);
       } else if (name === SERVICES_KEY) {
-        services = readDeclared(node, this.#document, this, this.#problems);
+        services = readDeclared(this.#document, this.#problems);
       } else if (!name.startsWith(ANCHORS_PREFIX)) {
         this.#unknown(name, key);
       }
@@ -124,41 +94,12 @@ class YamlReader implements Places {
     return this.#result(services);
   }
 
-  /** The pairs of a map, by name, with those that its merge keys add. `visited` ends cycles. */
-  #pairsOf(
-    map: Mapping,
-    visited = new Set<Mapping>(),
-  ): ReadonlyMap<string, Mapping["items"][number]> {
-    const pairs = new Map<string, Mapping["items"][number]>();
-    visited.add(map);
-    for (const pair of map.items) {
-      const name: unknown = isScalar(pair.key) ? pair.key.value : "";
-      if (typeof name !== "symbol") {
-        pairs.set(String(name), pair);
-        continue;
-      }
-      const merged = this.#resolve(pair.value);
-      for (const item of isSeq<Node>(merged) ? merged.items : [merged]) {
-        const source = this.#resolve(item);
-        if (!isMap<Node, Node | null>(source)) {
-          this.#problems.push(`${this.of(pair.key)}: << expects the alias of KEY: VALUE lines`);
-        } else if (!visited.has(source)) {
-          for (const [key, each] of this.#pairsOf(source, visited)) {
-            if (!pairs.has(key)) pairs.set(key, each);
-          }
-        }
-      }
-    }
-    return pairs;
-  }
-
   #result(services: readonly Registration[]): ConfigFile {
     return { given: this.#given, services, problems: this.#problems };
   }
 
-  #at(offset: number): string {
-    const { line, col } = this.#lines.linePos(offset);
-    return `${this.#path}:${line}:${col}`;
+  #of(node: Node | null): string {
+    return this.#document.placeOfNode(node);
   }
 
   #unknown(name: string, key: Node): void {
@@ -166,17 +107,13 @@ class YamlReader implements Places {
     const flag = SETTING_KEYS.find((candidate) => SETTINGS[candidate].flag === name);
     const advice = flag ?? meant;
     const hint = advice === undefined ? "" : `; did you mean "${advice}"?`;
-    this.#problems.push(`${this.of(key)}: unknown key "${name}"${hint}`);
-  }
-
-  #resolve(node: Node | null): Node | null {
-    return isAlias(node) ? (node.resolve(this.#document) ?? null) : node;
+    this.#problems.push(`${this.#of(key)}: unknown key "${name}"${hint}`);
   }
 
   #setting(key: SettingKey, node: Node | null): void {
     if (node === null || (isScalar(node) && node.value === null)) {
       const advice = "remove the line to use the default";
-      this.#problems.push(`${this.of(node)}: ${key} has no value; ${advice}`);
+      this.#problems.push(`${this.#of(node)}: ${key} has no value; ${advice}`);
       return;
     }
     const { kind, placeholder } = SETTINGS[key];
@@ -209,8 +146,7 @@ class YamlReader implements Places {
     }
   }
 
-  #text(key: string, given: Node): string | undefined {
-    const node = this.#resolve(given) ?? given;
+  #text(key: string, node: Node): string | undefined {
     if (isScalar(node) && typeof node.value === "string") return node.value;
     this.#wrongType(key, "a string", node);
     return undefined;
@@ -231,7 +167,7 @@ class YamlReader implements Places {
       return;
     }
     this.#given.set(key, []);
-    for (const [name, pair] of this.#pairsOf(node)) {
+    for (const [name, pair] of pairsOf(node)) {
       const value = pair.value === null ? "" : this.#text(`${key}.${name}`, pair.value);
       this.#put(key, pair.key, value === undefined ? undefined : `${name}=${value}`);
     }
@@ -240,7 +176,7 @@ class YamlReader implements Places {
   #put(key: SettingKey, node: Node, text: string | undefined): void {
     if (text === undefined) return;
     const texts = this.#given.get(key) ?? [];
-    texts.push({ text, place: `${this.of(node)}: ${key}`, folder: dirname(this.#path) });
+    texts.push({ text, place: `${this.#of(node)}: ${key}`, folder: dirname(this.#path) });
     this.#given.set(key, texts);
   }
 
@@ -248,9 +184,26 @@ class YamlReader implements Places {
     const value: unknown = isScalar(node) ? node.value : isSeq(node) ? [] : {};
     const remedy = isScalar(node) ? remedyFor(wanted, node.source ?? String(node.value)) : "";
     this.#problems.push(
-      `${this.of(node)}: ${key}: expects ${wanted}, found ${kindOf(value)}${remedy}`,
+      `${this.#of(node)}: ${key}: expects ${wanted}, found ${kindOf(value)}${remedy}`,
     );
   }
+}
+
+/** The pairs of a map, by name, with those that its merge keys add. */
+function pairsOf(map: Mapping): ReadonlyMap<string, Mapping["items"][number]> {
+  const pairs = new Map<string, Mapping["items"][number]>();
+  for (const pair of map.items) {
+    const name: unknown = isScalar(pair.key) ? pair.key.value : "";
+    if (typeof name !== "symbol") {
+      pairs.set(String(name), pair);
+      continue;
+    }
+    for (const source of isSeq(pair.value) ? pair.value.items : [pair.value]) {
+      for (const [key, each] of pairsOf(source as Mapping))
+        if (!pairs.has(key)) pairs.set(key, each);
+    }
+  }
+  return pairs;
 }
 
 /** How to write the same value with the right type. */

@@ -3,19 +3,8 @@
  * and column.
  */
 
-import {
-  isAlias,
-  isMap,
-  isScalar,
-  isSeq,
-  LineCounter,
-  type Node,
-  type Pair,
-  parseAllDocuments,
-} from "yaml";
 import type { PolicyObject } from "../../core/policy.ts";
 import type { Path, Problem } from "../../core/schema/problem.ts";
-import { describeProblem, pathText } from "../../core/schema/problem.ts";
 import {
   classifyForeign,
   type ForeignObject,
@@ -23,12 +12,7 @@ import {
 } from "../../policies/documents/foreign-kinds.ts";
 import { slipsOf } from "../../policies/documents/slips.ts";
 import { API_VERSIONS, problemsOf, reviewOf } from "../../policies/kinds.ts";
-import {
-  explainYamlErrors,
-  explainYamlWarnings,
-  problemOfEncoding,
-} from "../config/yaml-errors.ts";
-import { splitJsonStream } from "./json-stream.ts";
+import { readYaml, type Yaml, type YamlDocument } from "../config/yaml.ts";
 import { withReadKeys } from "./read-keys.ts";
 
 export interface PolicyFile {
@@ -46,8 +30,6 @@ export interface PolicyFile {
   /** The kind of each object or annotation that would be refused without `skipKinds`. */
   readonly unenforced: readonly string[];
 }
-
-type Document = ReturnType<typeof parseAllDocuments>[number];
 
 interface Item {
   readonly value: unknown;
@@ -68,12 +50,10 @@ export function readPolicyText(
   readOther?: ReadOther,
   skipKinds?: readonly string[],
 ): PolicyFile {
-  const file = new PolicyFileReader(text, name, isDeletion, readOther, skipKinds);
-  const problem = problemOfEncoding(text);
-  if (problem !== "") file.problems.push(`${name}: ${problem}`);
-  else {
-    const starts = splitJsonStream(text) ?? [0];
-    for (const [at, start] of starts.entries()) file.read(text.slice(start, starts[at + 1]), start);
+  const yaml = readYaml(text, name);
+  const file = new PolicyFileReader(yaml, isDeletion, readOther, skipKinds);
+  for (const document of yaml.documents) {
+    for (const item of itemsOf({ value: document.value, path: [] })) file.read(document, item);
   }
   const { objects, places, problems, warnings, notices, skipped, unenforced } = file;
   return { objects, places, problems, warnings, notices, skipped, unenforced };
@@ -82,70 +62,31 @@ export function readPolicyText(
 class PolicyFileReader implements PolicyFile {
   readonly objects: PolicyObject[] = [];
   readonly places: string[] = [];
-  readonly problems: string[] = [];
+  readonly problems: string[];
   readonly warnings: string[] = [];
-  readonly notices: string[] = [];
+  readonly notices: string[];
   readonly skipped: string[] = [];
   readonly unenforced: string[] = [];
   readonly #skipKinds: readonly string[] | undefined;
-  readonly #lines = new LineCounter();
-  readonly #name: string;
   readonly #isDeletion: boolean;
   readonly #readOther: ReadOther | undefined;
-  /** Of the part that is being read. */
-  #start = 0;
 
   constructor(
-    text: string,
-    name: string,
+    yaml: Yaml,
     isDeletion: boolean,
     readOther: ReadOther | undefined,
     skipKinds: readonly string[] | undefined,
   ) {
     this.#skipKinds = skipKinds;
     this.#readOther = readOther;
-    this.#name = name;
     this.#isDeletion = isDeletion;
-    this.#lines.addNewLine(0);
-    for (const { index } of text.matchAll(/\n/g)) this.#lines.addNewLine(index + 1);
+    this.problems = [...yaml.problems];
+    this.notices = [...yaml.warnings];
   }
 
-  /** Reads the part of the text that begins at `start`. */
-  read(part: string, start: number): void {
-    this.#start = start;
-    const documents: readonly Document[] = parseAllDocuments(part, {
-      prettyErrors: false,
-      merge: true,
-    });
-    for (const document of documents) {
-      for (const { message, offset } of explainYamlErrors(part, document.errors)) {
-        this.problems.push(`${this.#placeAt(offset)}: ${message}`);
-      }
-      if (document.errors.length > 0) continue;
-      for (const { message, offset } of explainYamlWarnings(document.warnings)) {
-        this.notices.push(`${this.#placeAt(offset)}: ${message}`);
-      }
-      for (const item of this.#itemsIn(document)) this.#readItem(document, item);
-    }
-  }
-
-  #itemsIn(document: Document): readonly Item[] {
-    try {
-      return itemsOf({ value: document.toJS(), path: [] });
-    } catch (cause) {
-      // An alias without its anchor, a merge of something else than a map, or too many aliases.
-      this.problems.push(`${this.#placeAt(document.range?.[0] ?? 0)}: ${(cause as Error).message}`);
-      return [];
-    }
-  }
-
-  #readItem(document: Document, { value: input, path }: Item): void {
-    const placeOf = (inner: Path, isName = false) =>
-      this.#placeAt(nodeAt(document, [...path, ...inner], isName)?.range?.[0] ?? 0);
-    const describe = (fault: Problem) => {
-      const where = fault.path.length === 0 ? "" : `${pathText(fault.path)}: `;
-      return `${placeOf(fault.path, fault.isName)}: ${where}${describeProblem(fault)}`;
-    };
+  read(document: YamlDocument, { value: input, path }: Item): void {
+    const placeOf = (inner: Path, isName = false) => document.placeOf([...path, ...inner], isName);
+    const describe = (fault: Problem) => document.describe(fault, path);
     const { kind, apiVersion } = input as Partial<Record<string, unknown>>;
     if (this.#readOther !== undefined && kind === undefined && apiVersion === undefined) {
       this.problems.push(...this.#readOther(withoutNulls(input)).map(describe));
@@ -163,7 +104,7 @@ class PolicyFileReader implements PolicyFile {
       else this.#readForeign({ action: "refuse", message, kind: attaches }, place);
     }
     const { object, mistakes, warnings } = checkObject(input, this.#isDeletion);
-    this.problems.push(...mistakes.map(describe));
+    for (const mistake of mistakes) this.problems.push(describe(mistake));
     if (mistakes.length > 0) return;
     this.warnings.push(...warnings.map(describe));
     this.objects.push(object);
@@ -181,11 +122,6 @@ class PolicyFileReader implements PolicyFile {
       this.unenforced.push(kind);
     else
       this.problems.push(`${place}: ${foreign.message}. To go on without it: --skip-kind ${kind}`);
-  }
-
-  #placeAt(offset: number): string {
-    const { line, col } = this.#lines.linePos(this.#start + offset);
-    return `${this.#name}:${line}:${col}`;
   }
 }
 
@@ -224,21 +160,4 @@ export function withoutNulls(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   const fields = Object.entries(value).filter(([, field]) => field !== null);
   return Object.fromEntries(fields.map(([key, field]) => [key, withoutNulls(field)]));
-}
-
-/** The deepest node on the path that is there; for a wrong name, that name. */
-function nodeAt(document: Document, path: Path, isName: boolean): Node | null | undefined {
-  let node: Node | null | undefined = document.contents;
-  for (const [at, step] of path.entries()) {
-    if (isAlias(node)) node = node.resolve(document);
-    if (isMap<Node, Node | null>(node)) {
-      const pair: Pair<Node, Node | null> | undefined = node.items.find(
-        ({ key }) => isScalar(key) && String(key.value) === step,
-      );
-      if (pair === undefined) return node;
-      node = isName && at === path.length - 1 ? pair.key : (pair.value ?? pair.key);
-    } else if (isSeq<Node>(node)) node = node.items[Number(step)];
-    else return node;
-  }
-  return node;
 }

@@ -1,4 +1,3 @@
-/** `grapevine sim check`: rehearses a file of scenarios, as a gate for CI. */
 import { plural } from "../../observe/format.ts";
 import { readScenarioText } from "../../rehearsal/files/scenario-file.ts";
 import { firstOrders, type Rehearsal, rehearse } from "../../rehearsal/rehearse.ts";
@@ -24,7 +23,8 @@ export const command: Command = {
   async run(call) {
     const { file, changed, mesh } = await input.readSubject(call);
     const [, path = ""] = call.positionals;
-    const scenarios = readScenarioText(await input.readInput(call, path), path, mesh);
+    const text = await input.readInput(call, path);
+    const scenarios = readScenarioText(text, path, mesh, (message) => warn(call, message));
     const seeds = input.readSeeds(call);
     const questions = scenarios.map((scenario) => ({ file, changed, scenario, seeds }));
     await using runner = input.openRunner(call);

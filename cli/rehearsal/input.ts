@@ -1,9 +1,6 @@
 /** What the commands that rehearse have in common: the mesh file, changes to it, seeds and threads. */
-import { readFileSync } from "node:fs";
+
 import { availableParallelism } from "node:os";
-import { resolve } from "node:path";
-import { buffer } from "node:stream/consumers";
-import { decodeFileText } from "../../core/file-text.ts";
 import type { Problem } from "../../core/schema/problem.ts";
 import { describeProblem } from "../../core/schema/problem.ts";
 import { Pseudonyms } from "../../rehearsal/capture/pseudonyms.ts";
@@ -19,7 +16,7 @@ import { readPlacement, withPlacements } from "../../rehearsal/placement.ts";
 import { Runner } from "../../rehearsal/runner.ts";
 import { type Call, type Flag, FlagReader } from "../command.ts";
 import { readNumber } from "../plan-flags.ts";
-import { readPolicyFiles, warn } from "../policy-files.ts";
+import { readPolicyFiles, readText, warn } from "../policy-files.ts";
 
 const SEEDS = 5;
 const LONG_SECONDS = 600;
@@ -57,14 +54,10 @@ export interface Subject {
   readonly mesh: Mesh;
 }
 
-export async function readInput({ terminal }: Call, path: string): Promise<string> {
-  try {
-    const bytes =
-      path === "-" ? await buffer(process.stdin) : readFileSync(resolve(terminal.folder, path));
-    return decodeFileText(bytes);
-  } catch (cause) {
-    throw inputError(`${path} cannot be read: ${(cause as Error).message}`);
-  }
+export function readInput(call: Call, path: string): Promise<string> {
+  return readText(call, path).catch((error: Error) => {
+    throw inputError(error.message);
+  });
 }
 
 async function readPolicies(call: Call, namespace: string) {

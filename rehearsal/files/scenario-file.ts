@@ -98,7 +98,12 @@ export function readScenario(
 }
 
 /** A list of scenarios, one in each document, or `version` and `scenarios`. */
-export function readScenarioText(text: string, name: string, mesh: Mesh): Scenario[] {
+export function readScenarioText(
+  text: string,
+  name: string,
+  mesh: Mesh,
+  warn: (message: string) => void = () => {},
+): Scenario[] {
   checkLength(text, name);
   const scenarios: Scenario[] = [];
   const file = readPolicyText(text, name, false, (value) => {
@@ -118,6 +123,7 @@ export function readScenarioText(text: string, name: string, mesh: Mesh): Scenar
   });
   const misplaced = file.places.map((place) => `${place}: a policy belongs in the mesh file`);
   if (file.problems.length + misplaced.length > 0) throw inputError(...file.problems, ...misplaced);
+  for (const notice of file.notices) warn(notice);
   if (scenarios.length === 0) throw inputError(`${name} has no scenarios`);
   return scenarios;
 }

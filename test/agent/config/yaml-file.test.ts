@@ -27,7 +27,7 @@ describe("the configuration file", () => {
 
   it("refuses an unknown tag and reports its position", () => {
     expect(problems('name: !!js/function "x"\n')).toEqual([
-      expect.stringMatching(/^a\.yaml:1:7: Unresolved tag/),
+      expect.stringMatching(/^a\.yaml:1:7: the tag \S+ is unknown/),
     ]);
   });
 
@@ -99,7 +99,7 @@ describe("errors in the file", () => {
     ["just text\n", "a.yaml:1:1: expects KEY: VALUE lines"],
     ["bind: a\nbind: b\n", "a.yaml:2:1: Map keys must be unique"],
     ["a: [1\n", "a.yaml:2:1: "],
-    ["a: b\n---\nc: d\n", "multiple documents"],
+    ["a: b\n---\nc: d\n", "3:1: a second document"],
     ["services: {}\n", "a.yaml:1:11: services: expects a list"],
     [
       "services:\n  - name: web\n",
