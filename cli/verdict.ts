@@ -1,6 +1,6 @@
 /** Formats the verdict on the mesh: a line, then each finding with its reason and remedy. */
 import type { Finding, Level, Verdict } from "../observe/contract.ts";
-import { formatClock } from "../observe/format.ts";
+import { formatClock, troubleshootingOf } from "../observe/format.ts";
 import type { Style, Terminal } from "./terminal.ts";
 import { printable, wrap } from "./text-table.ts";
 
@@ -27,7 +27,7 @@ export function formatVerdict(
 }
 
 function formatFinding(
-  { level, title, reason, remedy, since }: Finding,
+  { level, title, reason, remedy, since, rule }: Finding,
   { style, columns }: Pick<Terminal, "style" | "columns">,
 ): string {
   const mark = style(LEVEL_STYLES[level], LEVEL_MARKS[level]);
@@ -39,6 +39,7 @@ function formatFinding(
     ...rest.map((line) => `  ${style("bold", line)}`),
     ...wrap(printable(reason), columns - 2).map((line) => `  ${line}`),
     ...wrap(`fix: ${printable(remedy)}`, columns - 2).map((line) => `  ${line}`),
+    `  see: ${printable(troubleshootingOf(rule))}`,
   ];
   return `${lines.join("\n")}\n`;
 }

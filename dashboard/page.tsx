@@ -8,6 +8,7 @@ import { Finder } from "./parts/finder.tsx";
 import { endOf, TimeBar } from "./parts/time-bar.tsx";
 import { linkTo, type Place, usePlace } from "./place.ts";
 import { Events } from "./views/events.tsx";
+import { Help } from "./views/help.tsx";
 import { Nodes } from "./views/nodes.tsx";
 import { Overview } from "./views/overview.tsx";
 import { Policies } from "./views/policies.tsx";
@@ -79,6 +80,7 @@ interface ViewProps extends Place {
 }
 
 function View({ path: [view = "", ...rest], at, service, timeline }: ViewProps) {
+  if (view === "help") return <Help rule={rest.join("/")} />;
   if (timeline === undefined) return <p class="waiting">Asking the agents …</p>;
   const moment = at ?? endOf(timeline);
   const shared = { timeline, at, moment };

@@ -39,6 +39,8 @@ export interface Finding {
   /** The service or node that it is about; null for the mesh as a whole. */
   readonly service: string | null;
   readonly node: string | null;
+  /** Its entry in the manual. The verdict adds it; agents before 0.2.0 do not. */
+  readonly docs?: string;
 }
 
 export const RULES = [

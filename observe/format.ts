@@ -74,3 +74,8 @@ export function describeUnheard({ silent = [], notAsked = [] }: Partial<Unheard>
     .filter(Boolean)
     .join("; ");
 }
+
+/** Where the manual explains the findings of a rule, from the root of a checkout or a package. */
+export function troubleshootingOf(rule: string): string {
+  return `docs/guides/troubleshooting.md#${rule}`;
+}

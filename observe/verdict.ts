@@ -9,7 +9,14 @@ import { concernFindings } from "./concern-rules.ts";
 import { CRITICAL_ERRORS, type Finding, type Level, type Rule, type Verdict } from "./contract.ts";
 import { blameDrill, drillFindings } from "./drill-rules.ts";
 import type { Facts } from "./facts.ts";
-import { formatRate, formatShare, instanceName, listNames, shortService } from "./format.ts";
+import {
+  formatRate,
+  formatShare,
+  instanceName,
+  listNames,
+  shortService,
+  troubleshootingOf,
+} from "./format.ts";
 import { CLIENTS } from "./history.ts";
 import { instanceFindings } from "./instance-rules.ts";
 import { nodeFindings } from "./node-rules.ts";
@@ -43,6 +50,7 @@ export function findAll(facts: Facts): readonly Finding[] {
   return all
     .filter((finding) => !isExplainedByStore(finding, all))
     .map((finding) => blameDrill(blameChange(blameRoute(finding, facts), facts), facts))
+    .map((finding) => ({ ...finding, docs: troubleshootingOf(finding.rule) }))
     .sort(compare);
 }
 

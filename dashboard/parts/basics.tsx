@@ -3,6 +3,7 @@ import { type ComponentChildren, Fragment } from "preact";
 import { useState } from "preact/hooks";
 import { CRITICAL_ERRORS, type Finding, type Level, type Signals } from "../../observe/contract.ts";
 import { formatClock, formatDuration, formatRate, formatShare } from "../../observe/format.ts";
+import { linkTo } from "../place.ts";
 
 const WORDS: Readonly<Record<Level, string>> = {
   ok: "healthy",
@@ -159,18 +160,21 @@ function capitalized(text: string): string {
 
 const COMMAND = /(grapevine [a-z][^;,]*|nc -vz \S+ \d+)/;
 
-/** Commands in it can be copied. */
-export function Remedy({ text }: { readonly text: string }) {
-  const pieces = text.split(COMMAND);
+/** What to do about a finding. Commands in it can be copied. */
+export function Remedy({ finding: { remedy, rule } }: { readonly finding: Finding }) {
+  const pieces = remedy.split(COMMAND);
   return (
     <p class="remedy">
-      {pieces.map((piece) => (COMMAND.test(piece) ? <Copyable key={piece} text={piece} /> : piece))}
+      {pieces.map((piece) => (COMMAND.test(piece) ? <Copyable key={piece} text={piece} /> : piece))}{" "}
+      <a class="help-link" href={linkTo(`help/${rule}`, undefined)}>
+        About this finding
+      </a>
     </p>
   );
 }
 
 export function Notice({ finding }: { readonly finding: Finding }) {
-  const { level, title, reason, remedy, since } = finding;
+  const { level, title, reason, since } = finding;
   return (
     <aside class={`notice ${level}`}>
       <State level={level} text="" />
@@ -178,7 +182,7 @@ export function Notice({ finding }: { readonly finding: Finding }) {
         <p>
           <b>{title}.</b> {reason}
         </p>
-        <Remedy text={remedy} />
+        <Remedy finding={finding} />
       </div>
       <time>since {formatClock(since)}</time>
     </aside>

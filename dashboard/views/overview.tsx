@@ -96,7 +96,7 @@ function VerdictPanel({ answer, at, services }: VerdictProps) {
 }
 
 function Row({ finding, at }: { readonly finding: Finding; readonly at: number | undefined }) {
-  const { level, title, since, reason, remedy, service } = finding;
+  const { level, title, since, reason, service } = finding;
   return (
     <li class={level}>
       <a href={linkTo(service === null ? "nodes" : `service/${service}`, at)}>
@@ -105,7 +105,7 @@ function Row({ finding, at }: { readonly finding: Finding; readonly at: number |
         <time>{formatClock(since)}</time>
       </a>
       <p>{reason}</p>
-      <Remedy text={remedy} />
+      <Remedy finding={finding} />
     </li>
   );
 }

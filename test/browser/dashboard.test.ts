@@ -101,6 +101,20 @@ describe.skipIf(command === undefined)("the dashboard in a browser", () => {
     await listener.close();
   });
 
+  it("leads from a finding to its entry in the manual", async () => {
+    const listener = await serveDashboard(troubledShop());
+    const page = await (browser as Browser).open(`http://${listener.address}/`);
+    await until(page, `${HEADING} === "Requests are failing"`);
+    await page.evaluate(`document.querySelector(".findings .help-link").click()`);
+    await until(page, `${HEADING} === "The finding instance_errors"`);
+    expect(await page.evaluate(`document.querySelector("main").textContent`)).toContain(
+      "grapevine maintenance on NAME --instance ID",
+    );
+    expect(await violations(page)).toEqual([]);
+    expect(page.errors).toEqual([]);
+    await listener.close();
+  });
+
   it("can be used with the keyboard alone", async () => {
     const listener = await serveDashboard(troubledShop());
     const page = await (browser as Browser).open(`http://${listener.address}/`);

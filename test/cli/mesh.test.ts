@@ -24,11 +24,13 @@ describe("status", () => {
     expect(out).toMatch(/^Requests are failing\. Clients see errors on \d/);
     expect(out).toMatch(/^! cart-ams-1 fails \d+% of its requests +since 08:01:\d\d$/m);
     expect(out).toContain("fix: On ams-1: grapevine maintenance on cart --instance cart-ams-1");
+    expect(out).toContain("\n  see: docs/guides/troubleshooting.md#instance_errors\n");
     for (const line of out.split("\n")) expect(line.length).toBeLessThanOrEqual(80);
     expect((await agent.run(["status", "--fail-on", "critical"])).code).toBe(1);
     expect((await agent.run(["status", "--fail-on", "doom"])).code).toBe(2);
     const json = JSON.parse((await agent.run(["status", "--json"])).out);
     expect(json.mesh.findings[0].rule).toBe("instance_errors");
+    expect(json.mesh.findings[0].docs).toBe("docs/guides/troubleshooting.md#instance_errors");
   });
 });
 
