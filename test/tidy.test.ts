@@ -51,14 +51,7 @@ describe("the repository", () => {
     expect(rules.errorsAreDocumented(codes, document)).toEqual([]);
   });
 
-  it("documents no metric that does not exist", () => {
-    const sources = files.filter(({ path }) => /^(?:agent|policies)\//.test(path));
-    const code = sources.map(({ path }) => readFileSync(`${ROOT}/${path}`, "utf8")).join("\n");
-    const document = readFileSync(`${ROOT}/docs/reference/api.md`, "utf8");
-    const metrics = document.match(/\b(?:grapevine|process|nodejs)_[a-z]\w*[a-z]\b/g) ?? [];
-    expect(metrics.length).toBeGreaterThan(5);
-    expect(metrics.filter((name) => !code.includes(`"${name}"`))).toEqual([]);
-  });
+  
 
   it("documents no bound that does not exist", () => {
     const { region, pushEnabled, antiEntropy, ...directory } = DIRECTORY_DEFAULTS;

@@ -202,6 +202,10 @@ export class MetricsRegistry {
     return lines;
   }
 
+  families(): readonly Family[] {
+    return [...this.#families.values()].map(({ family }) => family);
+  }
+
   snapshot(): FamilySnapshot[] {
     this.#collect();
     return [...this.#families.values()].map(({ family, bounds }) => {

@@ -1,10 +1,9 @@
-/** `npm run reference` regenerates docs/reference/configuration.md and the definitions for Kubernetes. */
+/** `npm run reference` writes the generated pages of the manual, and the definitions for Kubernetes. */
 import { writeFileSync } from "node:fs";
 import { CRDS_FILE, customResourceDefinitions } from "./crds.ts";
-import { configurationDocument } from "./document.ts";
+import { GENERATED_PAGES } from "./pages.ts";
 
-writeFileSync(
-  new URL("../../docs/reference/configuration.md", import.meta.url),
-  configurationDocument(),
-);
+for (const [path, render] of Object.entries(GENERATED_PAGES)) {
+  writeFileSync(new URL(`../../${path}`, import.meta.url), await render());
+}
 writeFileSync(CRDS_FILE, customResourceDefinitions());

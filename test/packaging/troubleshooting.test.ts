@@ -29,9 +29,9 @@ it("lists exactly the errors that have the status 503", () => {
 
 it("gives the dashboard plain text, and no entry that lacks a part", () => {
   const whole =
-    "### `a`\n\nIt\nfails.\n\n- **Confirm:** Run `x`.\n- **Fix:** [Renew](b.md#c)\n  it.\n";
+    "### `a`\n\nIt\nfails.\n\n- **Confirm:** Run `x`.\n- **Fix:** [Revoke](security.md#revoke)\n  it.\n";
   const partial = "### `b`\n\nIt fails.\n\n- **Fix:** Wait.\n";
   expect(readEntries(`${partial}\n${whole}`)).toEqual({
-    a: { meaning: "It fails.", confirm: "Run `x`.", fix: "Renew (docs/guides/b.md#c) it." },
+    a: { meaning: "It fails.", confirm: "Run `x`.", fix: "Revoke (docs/guides/security.md#revoke) it." },
   });
 });

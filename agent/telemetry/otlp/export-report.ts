@@ -54,7 +54,7 @@ export class ExportReport {
     this.#options = options;
     this.#sent = registry.counter(sent, `The ${name} that the collector has accepted.`).with();
     this.#dropped = registry
-      .counter(dropped, `The ${name} that were lost on their way to it.`)
+      .counter(dropped, `The ${name} that were lost on their way to the collector.`)
       .with();
   }
 

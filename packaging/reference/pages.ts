@@ -1,0 +1,10 @@
+/** The generated pages of the manual, by their paths in a checkout. */
+import { commandsDocument } from "./commands.ts";
+import { configurationDocument } from "./document.ts";
+import { metricsDocument } from "./metrics.ts";
+
+export const GENERATED_PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
+  "docs/reference/cli.md": commandsDocument,
+  "docs/reference/configuration.md": configurationDocument,
+  "docs/reference/metrics.md": metricsDocument,
+};
