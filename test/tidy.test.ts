@@ -51,8 +51,6 @@ describe("the repository", () => {
     expect(rules.errorsAreDocumented(codes, document)).toEqual([]);
   });
 
-  
-
   it("documents no bound that does not exist", () => {
     const { region, pushEnabled, antiEntropy, ...directory } = DIRECTORY_DEFAULTS;
     expect([region, pushEnabled, antiEntropy]).toHaveLength(3);

@@ -129,8 +129,6 @@ function variableTable(): string {
   return table(["variable", "type", "default", "example", "meaning"], rows);
 }
 
-
-
 function listed(keys: readonly string[]): string {
   return keys
     .map((key) => `\`${key}\``)

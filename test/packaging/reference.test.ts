@@ -1,4 +1,3 @@
-
 import { describe, expect, it } from "vitest";
 import { loadConfig } from "../../agent/config/load.ts";
 import { SETTING_KEYS, SETTINGS, type Setting } from "../../agent/config/settings.ts";
@@ -11,8 +10,6 @@ import { configurationSchema } from "../../packaging/reference/json-schema.ts";
 const settings = SETTING_KEYS.map((key): [string, Setting<unknown>] => [key, SETTINGS[key]]);
 
 describe("docs/reference/configuration.md", () => {
-  
-
   it.each(settings)("shows a valid example of %s", (key, setting) => {
     expect(readConfigText(settingExample(key, setting), "agent.yaml").problems).toEqual([]);
     expect(() => setting.format.read(setting.example)).not.toThrow();

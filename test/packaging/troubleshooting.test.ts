@@ -32,6 +32,10 @@ it("gives the dashboard plain text, and no entry that lacks a part", () => {
     "### `a`\n\nIt\nfails.\n\n- **Confirm:** Run `x`.\n- **Fix:** [Revoke](security.md#revoke)\n  it.\n";
   const partial = "### `b`\n\nIt fails.\n\n- **Fix:** Wait.\n";
   expect(readEntries(`${partial}\n${whole}`)).toEqual({
-    a: { meaning: "It fails.", confirm: "Run `x`.", fix: "Revoke (docs/guides/security.md#revoke) it." },
+    a: {
+      meaning: "It fails.",
+      confirm: "Run `x`.",
+      fix: "Revoke (docs/guides/security.md#revoke) it.",
+    },
   });
 });

@@ -5,30 +5,15 @@ import { eventually } from "../support/polling.ts";
 
 const DONE = /\n?<exit (\d+)>\n/;
 
-export interface Step {
-  readonly command: string;
-  /** What the manual shows below it. */
-  readonly output: string;
-}
-
-/** In a `console` block, "$ " begins a command, a final backslash continues it, and the rest is output. */
-export function stepsOf(page: string): readonly Step[] {
-  const blocks = [...page.matchAll(/^```console\n(.*?)^```$/gms)].map(([, text]) => text);
-  const steps = blocks.join("").split(/^\$ /m).slice(1);
-  return steps.map((step) => {
-    const [command = ""] = /^(?:.*\\\n)*.*/.exec(step) ?? [];
-    return { command, output: step.slice(command.length).trim() };
-  });
-}
-
 export class Shell implements AsyncDisposable {
   readonly #bash: Launched;
   #commandStart = 0;
 
   constructor(cwd: string, env: Readonly<Record<string, string>>) {
+    const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`);
+    const program = ["env", "-i", ...variables, "bash", "--norc", "-O", "expand_aliases"];
     // In a process group of its own, so that its background jobs end with it.
-    const program = ["bash", "--norc", "-O", "expand_aliases"];
-    this.#bash = new Launched(program, { cwd, env, detached: true, stdio: "pipe" });
+    this.#bash = new Launched(program, { cwd, detached: true, stdio: "pipe" });
     this.#bash.child.stdin?.write("exec 2>&1\n");
   }
 

@@ -74,10 +74,14 @@ func (r *Results) Table(tests []suite.ConformanceTest) string {
 	var rows []string
 	for row, tests := range names {
 		slices.Sort(tests)
-		rows = append(rows, fmt.Sprintf("%s %d | %s |", row, len(tests), strings.Join(tests, ", ")))
+		listed := strings.Join(tests, ", ")
+		if strings.HasSuffix(row, "| "+passed+" |") {
+			listed = ""
+		}
+		rows = append(rows, fmt.Sprintf("%s %d | %s |", row, len(tests), listed))
 	}
 	slices.Sort(rows)
-	return "| about | result | | tests |\n|---|---|---:|---|\n" + strings.Join(rows, "\n") + "\n"
+	return "| about | result | count | tests that did not pass |\n|---|---|---:|---|\n" + strings.Join(rows, "\n") + "\n"
 }
 
 func whyNotRun(test suite.ConformanceTest) string {
