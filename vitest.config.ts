@@ -9,7 +9,8 @@ const SUITES = "compatibility,integration,kubernetes,simulator,system";
 const SHARING = "agent,cli,core,lab,node,observe,packaging,policies,telemetry,types";
 const PACKAGED = "test/support/packaged-command.ts";
 
-const WORKING: Options = { pool: "threads", maxWorkers: 2 };
+/** These compute in virtual time, so a busy machine stretches them most. The limit only ends a hang. */
+const WORKING: Options = { pool: "threads", maxWorkers: 2, testTimeout: 600_000 };
 /** Whole agents wait more than they work. The default of data threads depends on the machine. */
 const WAITING: Options = { maxWorkers: 4, globalSetup: PACKAGED, env: dataThreads("0") };
 /** Tests of how agents react in time, as on hosts with more processors than tests usually get. */
