@@ -1,7 +1,7 @@
 /** Reads the body of a request as JSON, with a size limit and the position of syntax errors. */
 
 import type { IncomingMessage } from "node:http";
-import { TOO_DEEP } from "../config/input-limits.ts";
+import { NESTING_MAX } from "../config/input-limits.ts";
 import { outlineJson } from "../config/json-stream.ts";
 import { ApiError } from "./problem.ts";
 
@@ -41,18 +41,28 @@ function decodeUtf8(bytes: Uint8Array): string {
 /** Parses JSON; throws `invalid_argument` with line and column. */
 export function parseJson(text: string): unknown {
   const tooDeepAt = outlineJson(text)?.tooDeepAt;
-  if (tooDeepAt !== undefined) {
-    throw new ApiError("invalid_argument", `the body at ${placeOf(text, tooDeepAt)}: ${TOO_DEEP}`);
-  }
+  if (tooDeepAt !== undefined) throw nestingError(text, tooDeepAt);
   try {
     return JSON.parse(text);
   } catch {
-    const position = jsonErrorPosition(text);
-    const found =
-      position >= text.length ? "it ends too early" : `unexpected ${shown(text, position)}`;
-    const message = `the body is not valid JSON: ${found} at ${placeOf(text, position)}`;
-    throw new ApiError("invalid_argument", message);
+    throw syntaxError(text, jsonErrorPosition(text));
   }
+}
+
+/** A syntax error up to the offending bracket is the more likely cause, and is reported instead. */
+function nestingError(text: string, tooDeepAt: number): ApiError {
+  const position = jsonErrorPosition(text.slice(0, tooDeepAt + 1));
+  if (position <= tooDeepAt) return syntaxError(text, position);
+  const place = placeOf(text, tooDeepAt);
+  const message = `the body is nested more than ${NESTING_MAX} levels deep at ${place}`;
+  return new ApiError("invalid_argument", message);
+}
+
+function syntaxError(text: string, position: number): ApiError {
+  const found =
+    position >= text.length ? "it ends too early" : `unexpected ${shown(text, position)}`;
+  const message = `the body is not valid JSON: ${found} at ${placeOf(text, position)}`;
+  return new ApiError("invalid_argument", message);
 }
 
 function placeOf(text: string, position: number): string {

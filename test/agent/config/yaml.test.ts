@@ -55,7 +55,8 @@ it("reads values, aliases and merges as the library does", () => {
 it("limits the nesting of a body of the local API", () => {
   expect(parseJson(brackets(128))).toHaveLength(1);
   expect(parseJson(`["${"[".repeat(200)}"]`)).toHaveLength(1);
-  expect(() => parseJson(brackets(100_000))).toThrow(/line 1, column 129: .* 128 levels/);
+  expect(() => parseJson(brackets(100_000))).toThrow(/128 levels deep at line 1, column 129$/);
+  expect(() => parseJson("{".repeat(200))).toThrow(/unexpected "{" at line 1, column 2$/);
 });
 
 it("stops reading at the limit of size", async () => {
