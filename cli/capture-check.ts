@@ -1,16 +1,16 @@
 /** The line of `grapevine check` about the pods or containers of this host. */
-import type { CaptureReport } from "../agent/capture/wanted.ts";
-import type { AgentClient } from "../agent/client/agent-client.ts";
+
+import type { AgentClient } from "../agent/api/agent-client.ts";
 import { GrapevineError } from "../core/errors.ts";
 import { listNames, plural } from "../observe/format.ts";
 import type { HostCheck } from "./host-checks.ts";
 
 export async function checkCapture(agent: AgentClient): Promise<HostCheck[]> {
-  const report = (await agent.get("/v1/capture").catch((error: unknown) => {
+  const report = await agent.get("/v1/capture").catch((error: unknown) => {
     // Agents of earlier releases lack the route.
     if (error instanceof GrapevineError && error.short === "not_found") return undefined;
     throw error;
-  })) as CaptureReport | undefined;
+  });
   if (report === undefined || report.source === "off") return [];
   const { source, problem } = report;
   const namespaces = report.namespaces.filter(({ state }) => state !== "excluded");

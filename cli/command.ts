@@ -2,7 +2,7 @@
  * The declaration of a command. Parsing, help and completion all read it, so they cannot disagree.
  */
 
-import type { AgentClient } from "../agent/client/agent-client.ts";
+import type { AgentClient } from "../agent/api/agent-client.ts";
 import { GrapevineError } from "../core/errors.ts";
 import type { Terminal } from "./terminal.ts";
 

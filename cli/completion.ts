@@ -4,7 +4,8 @@
  * of its output is one candidate; the line ":file" requests file names.
  */
 
-import { AgentClient } from "../agent/client/agent-client.ts";
+import { AgentClient } from "../agent/api/agent-client.ts";
+import type { ServiceShape } from "../agent/api/shapes.ts";
 import { findSocket } from "../agent/config/paths.ts";
 import { DEFAULT_NAMESPACE } from "../core/names.ts";
 import { type Command, type Completion, type Flag, flagsOf } from "./command.ts";
@@ -70,14 +71,13 @@ async function complete(
   if (typeof what === "object") return matching(what, word);
   const socket = args.indexOf("--socket");
   const agent = new AgentClient(findSocket(socket < 0 ? undefined : args[socket + 1], env));
-  const get = async (path: string) =>
-    (await agent.request("GET", path, { timeoutMs: NAMES_TIMEOUT_MS })) as readonly Named[];
+  const options = { timeoutMs: NAMES_TIMEOUT_MS };
   if (what === "members")
     return matching(
-      (await get("/v1/members")).map(({ name }) => name),
+      (await agent.get("/v1/members", options)).map(({ name }) => name),
       word,
     );
-  const services = await get("/v1/services");
+  const services = await agent.get("/v1/services", options);
   if (what === "services") return matching(services.map(nameOf), word);
   const at = command.positionals.findIndex(({ complete: kind }) => kind === "services");
   const service = positionalsIn(args, flagsOf(command))[at];
@@ -88,13 +88,7 @@ async function complete(
   );
 }
 
-interface Named {
-  readonly namespace: string;
-  readonly name: string;
-  readonly instances?: readonly { readonly id: string }[];
-}
-
-function nameOf({ namespace, name }: Named): string {
+function nameOf({ namespace, name }: ServiceShape): string {
   return namespace === DEFAULT_NAMESPACE ? name : `${namespace}/${name}`;
 }
 

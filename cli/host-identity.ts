@@ -59,7 +59,7 @@ export async function findHost(call: Call): Promise<FoundHost> {
 
 async function statusOf(call: Call): Promise<NodeStatus | undefined> {
   try {
-    return (await call.agent().get("/v1/status")) as NodeStatus;
+    return await call.agent().get("/v1/status");
   } catch (error) {
     const isAbsent = error instanceof GrapevineError && error.short === "agent_unreachable";
     if (isAbsent && !call.values.has("socket")) return undefined;

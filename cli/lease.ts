@@ -2,12 +2,12 @@
  * A registration that expires unless it is renewed. If the agent has dropped it, because it
  * restarted or was unreachable for a while, the instance is registered again.
  */
-import type { LocalInstanceShape } from "../agent/api/shapes.ts";
-import type { AgentClient } from "../agent/client/agent-client.ts";
+
+import type { AgentClient } from "../agent/api/agent-client.ts";
 import { GrapevineError } from "../core/errors.ts";
 import type { ServiceName } from "../core/names.ts";
 import type { RegistrationBody } from "./registration-flags.ts";
-import { servicePath } from "./service-names.ts";
+import { type ServicePath, servicePath } from "./service-names.ts";
 
 /** How long the registration outlives a killed `run`. */
 const LEASE_MS = 10_000;
@@ -19,7 +19,7 @@ export class Lease {
   /** The instance's id. */
   readonly instance: string;
   readonly #agent: AgentClient;
-  readonly #path: string;
+  readonly #path: ServicePath;
   readonly #body: RegistrationBody;
   readonly #warn: (text: string) => void;
   readonly #timer: NodeJS.Timeout;
@@ -29,7 +29,7 @@ export class Lease {
 
   private constructor(
     agent: AgentClient,
-    path: string,
+    path: ServicePath,
     instance: string,
     body: RegistrationBody,
     warn: (text: string) => void,
@@ -57,8 +57,7 @@ export class Lease {
   ): Promise<Lease> {
     const body = { ...registration, leaseMs: LEASE_MS };
     const path = servicePath(service);
-    const answer = await agent.request("PUT", `${path}/${id}`, { body });
-    const { id: instance } = answer as LocalInstanceShape;
+    const { id: instance } = await agent.request("PUT", `${path}/${id}`, { body });
     return new Lease(agent, `${path}/${instance}`, instance, body, warn);
   }
 

@@ -3,7 +3,7 @@
  * and an exit code (0 done, 1 failed, 2 wrong usage).
  */
 
-import { AgentClient } from "../agent/client/agent-client.ts";
+import { AgentClient } from "../agent/api/agent-client.ts";
 import { findSocket } from "../agent/config/paths.ts";
 import { GrapevineError, isLocalErrorCode, LOCAL_ERRORS } from "../core/errors.ts";
 import { readArguments } from "./arguments.ts";

@@ -1,5 +1,5 @@
 /** Tells the hosts that an agent takes into the mesh from those outside it. */
-import type { AgentClient } from "../agent/client/agent-client.ts";
+import type { AgentClient } from "../agent/api/agent-client.ts";
 import { type KubernetesNames, parseKubernetesHost } from "../core/dns/kubernetes-names.ts";
 import { isMeshHost } from "../core/names.ts";
 import type { IsInMesh } from "./relay.ts";

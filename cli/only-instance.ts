@@ -1,6 +1,6 @@
 /** Finds the instance that a command applies to if no id is given. */
-import type { ServiceShape } from "../agent/api/shapes.ts";
-import type { AgentClient } from "../agent/client/agent-client.ts";
+
+import type { AgentClient } from "../agent/api/agent-client.ts";
 import { GrapevineError } from "../core/errors.ts";
 import type { ServiceName } from "../core/names.ts";
 import { type Flag, usageError } from "./command.ts";
@@ -20,8 +20,8 @@ export async function onlyInstance(agent: AgentClient, name: ServiceName): Promi
     agent.get(servicePath(name)),
     agent.get("/v1/status"),
   ]);
-  const self = (status as { readonly name: string }).name;
-  const here = (service as ServiceShape).instances.filter((instance) => instance.agent === self);
+  const self = status.name;
+  const here = service.instances.filter((instance) => instance.agent === self);
   const only = here[0];
   if (only !== undefined && here.length === 1) return only.id;
   const what = shortName(name);

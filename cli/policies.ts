@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
-import type { PolicyChange, Signing } from "../agent/policies/administration.ts";
+import type { PolicyChange } from "../agent/policies/administration.ts";
 import type { PolicyKey, PolicyObject } from "../core/policy.ts";
 import type { WallMillis } from "../core/types.ts";
 import type { Call, Flag } from "./command.ts";
@@ -38,16 +38,14 @@ export async function changePolicies(
 ): Promise<number> {
   const signer = signerFile(call);
   const namespace = call.values.one("namespace");
-  const query = namespace === undefined ? "" : `?namespace=${encodeURIComponent(namespace)}`;
+  const query =
+    namespace === undefined ? "" : (`?namespace=${encodeURIComponent(namespace)}` as const);
   const method = isDeletion && signer === undefined ? "DELETE" : "PUT";
   const { unchanged, ...body } =
     signer === undefined
       ? { objects, unchanged: [] }
       : await signAll(call, signer, objects, namespace, isDeletion);
-  const answer = (await call.agent().request(method, PATH + query, { body })) as {
-    readonly changes: readonly PolicyChange[];
-    readonly unconfirmed: readonly string[];
-  };
+  const answer = await call.agent().request(method, `${PATH}${query}`, { body });
   const { unconfirmed } = answer;
   const changes = [...unchanged, ...answer.changes];
   const warnings = changes.flatMap((change) =>
@@ -109,7 +107,7 @@ async function signAll(
   const { signedContent, wantedPolicies } = await import("../agent/policies/changes.ts");
   const { withoutEnded } = await import("../policies/documents/injected-faults.ts");
   const { signer, certificate } = readBundle(file);
-  const signing = (await call.agent().get(`${PATH}/signing`)) as Signing;
+  const signing = await call.agent().get(`${PATH}/signing`);
   const { namespace, secretReaders, revokedVersions = [] } = signing;
   const signed: string[] = [];
   const unchanged: PolicyChange[] = [];
@@ -136,6 +134,6 @@ async function signAll(
 async function versionsOf(call: Call, key: PolicyKey): Promise<readonly Uint8Array[]> {
   const { group, kind, namespace, name } = key;
   const query = new URLSearchParams({ group, kind, namespace, name });
-  const texts = (await call.agent().get(`${PATH}/versions?${query}`)) as readonly string[];
+  const texts = await call.agent().get(`${PATH}/versions?${query}`);
   return texts.map((text) => new Uint8Array(Buffer.from(text, "base64")));
 }

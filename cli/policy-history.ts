@@ -29,7 +29,7 @@ export async function fetchHistory(call: Call): Promise<NamedHistory> {
   const { kind, apiVersion } = readKind(kindText);
   const key = keyOfObject({ apiVersion, kind, metadata: { name } }, await namespaceOf(call));
   const query = new URLSearchParams({ ...key });
-  const history = (await call.agent().get(`/v1/policies/history?${query}`)) as ObjectHistory;
+  const history = await call.agent().get(`/v1/policies/history?${query}`);
   warnOfUnheard(call, history, "earlier versions may be missing");
   const metadata = key.namespace === "" ? { name } : { name, namespace: key.namespace };
   const title = `${kind} ${key.namespace === "" ? name : `${key.namespace}/${name}`}`;
@@ -39,7 +39,7 @@ export async function fetchHistory(call: Call): Promise<NamedHistory> {
 export async function namespaceOf(call: Call): Promise<string> {
   const given = call.values.one("namespace");
   if (given !== undefined) return given;
-  return ((await call.agent().get("/v1/policies/signing")) as { namespace: string }).namespace;
+  return (await call.agent().get("/v1/policies/signing")).namespace;
 }
 
 /** The version with this revision, or whose hash begins like this. Throws `usage`. */

@@ -41,9 +41,9 @@ export async function showRequirements(
   for (const warning of warnings) warn(call, warning);
   const results =
     objects === undefined
-      ? ((await call.agent().request("POST", "/v1/requirements/check", {
+      ? await call.agent().request("POST", "/v1/requirements/check", {
           body: requirements,
-        })) as RequirementResult[])
+        })
       : checkFiles(requirements.rules, objects, call.values.one("namespace") ?? DEFAULT_NAMESPACE);
   print(call, results, () => results.map((result) => format(result, call)).join(""));
   return results.some(({ status }) => status === "violated" || status === "unknown") ? 1 : 0;

@@ -12,9 +12,11 @@ export function readServiceName(text: string): ServiceName {
   );
 }
 
-export function servicePath({ namespace, name }: ServiceName): string {
+export function servicePath({ namespace, name }: ServiceName): ServicePath {
   return `/v1/services/${namespace}/${name}`;
 }
+
+export type ServicePath = `/v1/services/${string}`;
 
 /** "web" or "shop/web": the default namespace is omitted. */
 export function shortName({ namespace, name }: ServiceName): string {

@@ -37,9 +37,9 @@ export async function explainSupposed(call: Call): Promise<number> {
     from: values.one("from"),
     headers,
   };
-  const decision = (await call.agent().request("POST", "/v1/explain", {
+  const decision = await call.agent().request("POST", "/v1/explain", {
     body,
-  })) as SupposedDecision;
+  });
   return print(call, decision, () => describe(decision));
 }
 

@@ -1,16 +1,12 @@
 /** What the commands about workloads share. */
-import type { AgentClient } from "../agent/client/agent-client.ts";
-import type { ServiceName } from "../core/names.ts";
 
-export interface WorkloadShape {
-  readonly workload: string;
-  /** The address of the proxy with the password of the workload; null without a proxy. */
-  readonly proxy: string | null;
-}
+import type { AgentClient } from "../agent/api/agent-client.ts";
+import type { Responses } from "../agent/api/contract.ts";
+import type { ServiceName } from "../core/names.ts";
 
 export async function addWorkload(
   agent: AgentClient,
   { namespace, name }: ServiceName,
-): Promise<WorkloadShape> {
-  return (await agent.request("PUT", `/v1/workloads/${namespace}/${name}`)) as WorkloadShape;
+): Promise<Responses["PUT /v1/workloads/*/*"]> {
+  return await agent.request("PUT", `/v1/workloads/${namespace}/${name}`);
 }

@@ -11,6 +11,7 @@ import type {
   Overview,
   PolicyDetail,
   PolicyRow,
+  PolicySignature,
   RequestDetail,
   RequestList,
   ServiceDetail,
@@ -75,7 +76,7 @@ export interface Responses {
   "POST /v1/certificates/request": { readonly request: string };
   "POST /v1/revocations": RevocationEffect;
 
-  "GET /v1/policies": readonly PolicyObject[];
+  "GET /v1/policies": readonly PolicyShape[];
   "PUT /v1/policies": PolicyChanges;
   "DELETE /v1/policies": PolicyChanges;
   /** Signed statements, in base64. */
@@ -107,6 +108,20 @@ export interface Responses {
 
 export type RouteName = keyof Responses;
 export type Method = "GET" | "PUT" | "POST" | "DELETE";
+
+/** What a client may write for a route: anything from its first "*" on, and a query. */
+type Spelling<Name> = Name extends `${infer Start}*${string}`
+  ? `${Start}${string}`
+  : Name | `${Name & string}?${string}`;
+
+export type PathOf<
+  Verb extends Method,
+  Each = Spelling<RouteName>,
+> = Each extends `${Verb} ${infer Path}` ? Path : never;
+
+export type ResponseTo<Request extends string> = Request extends unknown
+  ? { [Name in RouteName]: Request extends Spelling<Name> ? Responses[Name] : never }[RouteName]
+  : never;
 
 export interface Reloaded {
   readonly changed: readonly string[];
@@ -147,4 +162,26 @@ export interface PolicyChanges {
   readonly changes: readonly PolicyChange[];
   /** The agents that have not confirmed the changes yet. */
   readonly unconfirmed: readonly string[];
+}
+
+export interface WithConditions {
+  readonly conditions?: readonly {
+    readonly type: string;
+    readonly status: string;
+    readonly reason: string;
+    readonly message?: string;
+  }[];
+}
+
+export interface PolicyShape extends PolicyObject {
+  readonly kind: string;
+  readonly metadata: { readonly name: string; readonly namespace?: string };
+  readonly status: WithConditions & {
+    /** Earlier agents do not report it. */
+    readonly signature?: PolicySignature;
+    readonly parents?: readonly WithConditions[];
+    readonly ancestors?: readonly WithConditions[];
+    readonly listeners?: readonly WithConditions[];
+  };
+  readonly conflicts?: readonly { readonly signer: string }[];
 }

@@ -10,6 +10,7 @@ import type { PolicyPage } from "../observe/policy-page.ts";
 import type { PolicyVersions } from "../observe/policy-versions.ts";
 import type { PolicyAdministration, PolicyChange } from "../policies/administration.ts";
 import { titleOf } from "../policies/submitted.ts";
+import type { PolicyShape } from "./contract.ts";
 import { ApiError, invalidBody } from "./problem.ts";
 import { type ApiCall, type Route, readBodyFields, route, throwProblems } from "./route.ts";
 
@@ -63,7 +64,7 @@ function list(policies: PolicyAdministration, { query }: ApiCall) {
       (name === undefined || metadata["name"] === name)
     );
   });
-  return shown as PolicyObject[];
+  return shown as PolicyShape[];
 }
 
 function versions(policies: PolicyAdministration, { query }: ApiCall) {

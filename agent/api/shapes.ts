@@ -43,7 +43,7 @@ export interface CheckShape {
 
 export interface InstanceShape extends MaintenanceShape {
   /** The service that registered it, if a selector has added it to this one. */
-  readonly registeredAs?: string;
+  readonly registeredAs?: ServiceKey;
   readonly id: string;
   readonly agent: string;
   readonly address: string;

@@ -1,6 +1,6 @@
 /** Real agents as one mesh, with the time until all of them agree on something. */
 import { join } from "node:path";
-import { openSubscription } from "../../agent/client/subscription.ts";
+import { openSubscription } from "../../agent/api/subscription.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { type AgentProcess, Fleet, get } from "../../test/support/fleet.ts";
 import { eventually } from "../../test/support/polling.ts";

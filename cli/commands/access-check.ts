@@ -12,12 +12,6 @@ import { readServiceName } from "../service-names.ts";
 
 const CALLER = /^(?:node:[a-z0-9-]{1,63}|[a-z0-9-]{1,63}\/[a-z0-9-]{1,63})$/;
 
-interface ServiceRow {
-  readonly namespace: string;
-  readonly name: string;
-  readonly instances: readonly { readonly registeredAs?: ServiceKey }[];
-}
-
 export const command: Command = {
   path: ["access", "check"],
   summary: "check whether a call would be admitted, and by which rule",
@@ -69,11 +63,11 @@ export const command: Command = {
     }
     const { namespace, name } = readServiceName(values.one("to") ?? "");
     const files = values.has("file") ? (await readPolicyFiles(call)).objects : [];
-    const inForce = (await call.agent().get("/v1/policies")) as readonly PolicyObject[];
     const { judgeSupposed } = await import("../../policies/supposed-call.ts");
+    const inForce = await call.agent().get("/v1/policies");
     const [method = "", target = ""] = positionals;
     const isActorCall = method !== "" && target === "";
-    const services = (await call.agent().get("/v1/services")) as readonly ServiceRow[];
+    const services = await call.agent().get("/v1/services");
     const find = (key: string) => services.find((each) => `${each.namespace}/${each.name}` === key);
     const named = `${namespace}/${name}`;
     const isType = isActorCall && !isActorService(named as ServiceKey);

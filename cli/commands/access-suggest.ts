@@ -1,6 +1,5 @@
 /** `grapevine access suggest`: writes policies that admit the current callers. */
 
-import type { Report } from "../../agent/audit/report.ts";
 import type { CallerList } from "../../agent/observe/caller-search.ts";
 import { listNames } from "../../observe/format.ts";
 import type { Call, Command } from "../command.ts";
@@ -23,8 +22,8 @@ export const command: Command = {
   examples: ["grapevine access suggest shop > access.yaml"],
   async run(call) {
     const [namespace = ""] = call.positionals;
-    const path = `/v1/mesh/callers?namespace=${encodeURIComponent(namespace)}`;
-    const list = (await call.agent().get(path)) as CallerList;
+    const path = `/v1/mesh/callers?namespace=${encodeURIComponent(namespace)}` as const;
+    const list = await call.agent().get(path);
     const { suggestPolicies } = await import("../../policies/access/suggestion.ts");
     const { stringify } = await import("yaml");
     warnOfUnheard(call, list, "callers may be missing");
@@ -44,10 +43,10 @@ async function warnOfGaps(
   namespace: string,
   { callers, silent, notAsked = [] }: CallerList,
 ): Promise<void> {
-  const path = `/v1/report?namespace=${encodeURIComponent(namespace)}`;
+  const path = `/v1/report?namespace=${encodeURIComponent(namespace)}` as const;
   const report = await call
     .agent()
-    .request("GET", path, { timeoutMs: REPORT_TIMEOUT_MS })
+    .get(path, { timeoutMs: REPORT_TIMEOUT_MS })
     .catch((error: Error) => error);
   if (report instanceof Error) {
     warn(
@@ -56,7 +55,7 @@ async function warnOfGaps(
     );
     return;
   }
-  const { calls, evidence } = report as Report;
+  const { calls, evidence } = report;
   const named = [...silent, ...notAsked];
   const absent = evidence.filter(({ agent, since }) => since === "" && !named.includes(agent));
   if (absent.length > 0) {

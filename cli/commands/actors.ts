@@ -15,7 +15,7 @@ export const command: Command = {
   flags: [],
   examples: ["grapevine actors", "grapevine actors --json"],
   async run(call) {
-    const types = (await call.agent().get("/v1/actors")) as readonly ActorTypeShape[];
+    const types = await call.agent().get("/v1/actors");
     return print(call, types, () => list(types, call.terminal.style));
   },
 };

@@ -1,6 +1,6 @@
 /** `grapevine agent`: loads the configuration and runs the daemon. */
-import type { NodeStatus } from "../../agent/api/status.ts";
-import { AgentClient } from "../../agent/client/agent-client.ts";
+
+import { AgentClient } from "../../agent/api/agent-client.ts";
 import { type AgentConfig, needsParent } from "../../agent/config/config.ts";
 import { FILE_PATH } from "../../agent/config/formats.ts";
 import type { InvalidConfig } from "../../agent/config/load.ts";
@@ -118,7 +118,7 @@ async function inspect(call: Call): Promise<Preflight> {
   }
   const { checkBeforeStart } = await import("../../agent/daemon/preflight.ts");
   const answering = new AgentClient(config.socket)
-    .request("GET", "/v1/status", { timeoutMs: ANSWER_TIMEOUT_MS })
+    .get("/v1/status", { timeoutMs: ANSWER_TIMEOUT_MS })
     .catch(() => undefined);
-  return await checkBeforeStart(config, (await answering) as NodeStatus | undefined);
+  return await checkBeforeStart(config, await answering);
 }

@@ -1,5 +1,3 @@
-/** `grapevine audit publish`: has other agents keep the head of this agent's audit log. */
-import type { Publication } from "../../agent/audit/witnesses.ts";
 import { listNames } from "../../observe/format.ts";
 import type { Command } from "../command.ts";
 import { print, warnOfUnheard } from "../output.ts";
@@ -14,9 +12,9 @@ export const command: Command = {
   flags: [],
   examples: ["grapevine audit publish"],
   async run(call) {
-    const published = (await call.agent().request("POST", "/v1/audit/heads", {
+    const published = await call.agent().request("POST", "/v1/audit/heads", {
       timeoutMs: 60_000,
-    })) as Publication;
+    });
     const { seq, witnesses, silent, notAsked } = published;
     if (silent.length > 0) {
       call.terminal.err(`grapevine: warning: not stored by ${listNames(silent)}\n`);

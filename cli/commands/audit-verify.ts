@@ -1,7 +1,6 @@
 /** `grapevine audit verify`: checks an audit log against the heads that other agents keep. */
 import { resolve } from "node:path";
 import type { Verification } from "../../agent/audit/verify.ts";
-import type { Testimony } from "../../agent/audit/witnesses.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import { listNames } from "../../observe/format.ts";
@@ -38,7 +37,7 @@ export const command: Command = {
     }
     const found =
       folder === undefined || member === undefined
-        ? await get<Verification>(call, "/v1/audit/verification")
+        ? await call.agent().get("/v1/audit/verification", { timeoutMs: TIMEOUT_MS })
         : await verifyCopy(call, folder, member);
     warnOfUnheard(call, found, "heads may be missing");
     print(call, found, () =>
@@ -50,13 +49,11 @@ export const command: Command = {
   },
 };
 
-async function get<Answer>(call: Call, path: string): Promise<Answer> {
-  return (await call.agent().request("GET", path, { timeoutMs: TIMEOUT_MS })) as Answer;
-}
-
 async function verifyCopy(call: Call, folder: string, member: string): Promise<Verification> {
   const { verifyLog } = await import("../../agent/audit/verify.ts");
-  const testimony = await get<Testimony>(call, `/v1/audit/heads/${encodeURIComponent(member)}`);
+  const testimony = await call
+    .agent()
+    .get(`/v1/audit/heads/${encodeURIComponent(member)}`, { timeoutMs: TIMEOUT_MS });
   const found = await verifyLog(resolve(call.terminal.folder, folder), testimony, Date.now()).catch(
     (cause: Error) => {
       throw new GrapevineError("not_found", `${folder} cannot be read: ${cause.message}`, {

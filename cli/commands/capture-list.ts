@@ -21,7 +21,7 @@ export const command: Command = {
   flags: [],
   examples: ["grapevine capture list", "grapevine capture list --json"],
   async run(call) {
-    const report = (await call.agent().get("/v1/capture")) as CaptureReport;
+    const report = await call.agent().get("/v1/capture");
     return print(call, report, () => describe(report, call));
   },
 };

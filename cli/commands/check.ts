@@ -1,7 +1,6 @@
 /** `grapevine check`: tests this host's prerequisites and its connections to every other node. */
 
 import type { MemberShape } from "../../agent/api/shapes.ts";
-import type { NodeStatus } from "../../agent/api/status.ts";
 import type { Nodes } from "../../observe/contract.ts";
 import { formatDuration, plural } from "../../observe/format.ts";
 import { checkCapture } from "../capture-check.ts";
@@ -35,12 +34,12 @@ export const command: Command = {
   examples: ["grapevine check", "grapevine check --json"],
   async run(call) {
     const agent = call.agent();
-    const [status, members, services, nodes] = (await Promise.all([
+    const [status, members, services, nodes] = await Promise.all([
       agent.get("/v1/status"),
       agent.get("/v1/members"),
       agent.get("/v1/services"),
       agent.get("/v1/mesh/nodes"),
-    ])) as [NodeStatus, MemberShape[], { namespace: string; name: string }[], Nodes];
+    ]);
     const keys = services.map(({ namespace, name }) => `${namespace}/${name}`);
     const host = [...(await checkHost(status, nodes.nodes, keys)), ...(await checkCapture(agent))];
     const others = members.filter(

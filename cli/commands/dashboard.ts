@@ -14,10 +14,7 @@ export const command: Command = {
   flags: [],
   examples: ["grapevine dashboard"],
   async run(call) {
-    const { address, link } = (await call.agent().request("POST", "/v1/dashboard/link")) as {
-      readonly address: string;
-      readonly link: string;
-    };
+    const { address, link } = await call.agent().request("POST", "/v1/dashboard/link");
     if (link === "") {
       throw new GrapevineError(
         "not_found",

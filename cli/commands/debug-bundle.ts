@@ -1,16 +1,25 @@
 /** `grapevine debug bundle`: one file with what a maintainer needs to understand a problem. */
+
 import { writeFileSync } from "node:fs";
 import { arch, cpus, platform, release, totalmem } from "node:os";
 import { gzipSync } from "node:zlib";
+import type { PathOf } from "../../agent/api/contract.ts";
 import { VERSION } from "../../agent/version.ts";
 import type { Call, Command } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { Redaction } from "../redact.ts";
 
-const PATHS = [
-  ...["/v1/status", "/v1/members", "/v1/services", "/v1/actors", "/v1/forwards"],
-  ...["/v1/mesh/overview", "/v1/mesh/nodes", "/v1/mesh/events", "/v1/mesh/timeline"],
+const PATHS: readonly PathOf<"GET">[] = [
+  "/v1/status",
+  "/v1/members",
+  "/v1/services",
+  "/v1/actors",
+  "/v1/forwards",
+  "/v1/mesh/overview",
+  "/v1/mesh/nodes",
+  "/v1/mesh/events",
+  "/v1/mesh/timeline",
   "/v1/requests?last=200",
 ];
 const LINES_MAX = 1_000;
@@ -71,7 +80,7 @@ async function recentLines(call: Call): Promise<string[]> {
   const stop = new AbortController();
   const lines: string[] = [];
   let timer = setTimeout(() => stop.abort(), PAUSE_MS);
-  const path = `/v1/logs?level=info&replay=${LINES_MAX}`;
+  const path = `/v1/logs?level=info&replay=${LINES_MAX}` as const;
   for await (const line of call.agent().subscribe(path, { signal: stop.signal })) {
     clearTimeout(timer);
     timer = setTimeout(() => stop.abort(), PAUSE_MS);

@@ -1,8 +1,6 @@
 /** `grapevine dns setup`: configures this host's resolver to forward .mesh names to the agent. */
 
-import type { ServiceShape } from "../../agent/api/shapes.ts";
-import type { NodeStatus } from "../../agent/api/status.ts";
-import type { AgentClient } from "../../agent/client/agent-client.ts";
+import type { AgentClient } from "../../agent/api/agent-client.ts";
 import { parseAddressBlock } from "../../core/dns/address-block.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { isUnspecified, parseHostPort } from "../../transport/addresses.ts";
@@ -80,7 +78,7 @@ async function withNotes(resolver: Resolver, names: ServedNames): Promise<SetupP
 }
 
 async function servedNames(agent: AgentClient): Promise<ServedNames> {
-  const { addresses, vip, kubernetesNames } = (await agent.get("/v1/status")) as NodeStatus;
+  const { addresses, vip, kubernetesNames } = await agent.get("/v1/status");
   const dns = parseHostPort(addresses.dns);
   if (dns === undefined) {
     throw new GrapevineError(
@@ -88,7 +86,7 @@ async function servedNames(agent: AgentClient): Promise<ServedNames> {
       "the agent runs with --dns off; start it with --dns 127.0.0.1:15053, then run this again",
     );
   }
-  const services = (await agent.get("/v1/services")) as readonly ServiceShape[];
+  const services = await agent.get("/v1/services");
   return {
     dns: isUnspecified(dns.host) ? { host: "127.0.0.1", port: dns.port } : dns,
     block: parseAddressBlock(vip.block),

@@ -1,5 +1,3 @@
-/** `grapevine explain`: shows how requests were routed, and why. */
-import type { DecisionRecord } from "../../core/record.ts";
 import { type Command, usageError } from "../command.ts";
 import { explainRecord } from "../explanation.ts";
 import { print } from "../output.ts";
@@ -39,14 +37,14 @@ export const command: Command = {
     }
     const { style } = call.terminal;
     if (id !== undefined) {
-      const path = `/v1/requests/${encodeURIComponent(id)}`;
-      const record = (await call.agent().get(path)) as DecisionRecord;
+      const path = `/v1/requests/${encodeURIComponent(id)}` as const;
+      const record = await call.agent().get(path);
       return print(call, record, () => explainRecord(record, style));
     }
     if (!/^\d{1,4}$/.test(last ?? "") || Number(last) < 1 || Number(last) > LAST_MAX) {
       throw usageError(`--last: expects a whole number from 1 to ${LAST_MAX}, not "${last}"`);
     }
-    const records = (await call.agent().get(`/v1/requests?last=${last}`)) as DecisionRecord[];
+    const records = await call.agent().get(`/v1/requests?last=${last}`);
     return print(call, records, () => {
       if (records.length === 0) return "no requests yet\n";
       return records

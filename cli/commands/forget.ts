@@ -1,5 +1,3 @@
-/** `grapevine forget`: removes a member that will not return. */
-import type { Forgotten } from "../../agent/api/contract.ts";
 import { shortId } from "../../core/names.ts";
 import { warn } from "../authority.ts";
 import type { Command } from "../command.ts";
@@ -16,8 +14,8 @@ export const command: Command = {
   examples: ["grapevine forget b"],
   async run(call) {
     const [member = ""] = call.positionals;
-    const path = `/v1/members/${encodeURIComponent(member)}`;
-    const forgotten = (await call.agent().request("DELETE", path)) as Forgotten;
+    const path = `/v1/members/${encodeURIComponent(member)}` as const;
+    const forgotten = await call.agent().request("DELETE", path);
     const { id, name, namesakes = [] } = forgotten;
     warn(
       call,

@@ -1,8 +1,7 @@
 /** `grapevine forward`: forwards a local port to a service. */
 
-import type { ServiceShape } from "../../agent/api/shapes.ts";
+import type { ForwardShape } from "../../agent/api/contract.ts";
 import { readHostPort } from "../../agent/config/values.ts";
-import type { Forward } from "../../agent/listeners/service-listener.ts";
 import { serviceKey } from "../../core/names.ts";
 import { closest } from "../../core/schema/closest.ts";
 import { formatHostPort } from "../../transport/addresses.ts";
@@ -48,8 +47,8 @@ export const command: Command = {
     const answer = await call.agent().request(remove ? "DELETE" : "PUT", "/v1/forwards", { body });
     if (!remove) await warnIfUnknown(call, service);
     return print(call, answer, () => {
-      if (remove) return `removed the forward to ${service}\n`;
-      return `forwarding ${(answer as Partial<Forward>).listen ?? listen} to ${service}\n`;
+      if (!("listen" in answer)) return `removed the forward to ${service}\n`;
+      return `forwarding ${answer.listen} to ${service}\n`;
     });
   },
 };
@@ -57,11 +56,10 @@ export const command: Command = {
 /** A forward may be created before its service exists, which looks the same as a typo. */
 async function warnIfUnknown({ agent, terminal }: Call, service: string): Promise<void> {
   // The forward exists: a failure of this lookup must not look like a failure to create it.
-  const answer = await agent()
+  const services = await agent()
     .get("/v1/services")
     .catch(() => undefined);
-  if (answer === undefined) return;
-  const services = answer as readonly ServiceShape[];
+  if (services === undefined) return;
   if (services.some((known) => serviceKey(known.namespace, known.name) === service)) return;
   // Without the namespace: sharing one makes names no more similar.
   const nearest = closest(
@@ -77,13 +75,13 @@ async function warnIfUnknown({ agent, terminal }: Call, service: string): Promis
 }
 
 async function list(call: Call): Promise<number> {
-  const forwards = (await call.agent().get("/v1/forwards")) as readonly Forward[];
+  const forwards = await call.agent().get("/v1/forwards");
   return print(call, forwards, () => {
     if (forwards.length === 0) return "no forwards\n";
-    const listen = { title: "LISTEN", cell: (row: Forward) => row.listen };
-    const service = { title: "SERVICE", cell: (row: Forward) => row.service };
-    const port = { title: "PORT", right: true, cell: (row: Forward) => row.port ?? "" };
-    const problem = { title: "NOT OPEN", cell: (row: Forward) => row.problem ?? "" };
+    const listen = { title: "LISTEN", cell: (row: ForwardShape) => row.listen };
+    const service = { title: "SERVICE", cell: (row: ForwardShape) => row.service };
+    const port = { title: "PORT", right: true, cell: (row: ForwardShape) => row.port ?? "" };
+    const problem = { title: "NOT OPEN", cell: (row: ForwardShape) => row.problem ?? "" };
     return formatTable(forwards, [listen, service, port, problem], call.terminal.style);
   });
 }

@@ -1,16 +1,9 @@
 /** `grapevine identity export`: writes the certificates that are in use, for their renewal. */
 
-import type { CertificateFile } from "../../transport/identity/certificate-file.ts";
 import { outputFlag } from "../authority.ts";
 import type { Command } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile } from "../output-file.ts";
-
-type Exported = Pick<CertificateFile, "trustDomain" | "roots"> &
-  Record<"histories" | "certificates", readonly string[]> & {
-    /** Absent in answers of earlier releases. */
-    readonly revocations?: readonly string[];
-  };
 
 export const command: Command = {
   path: ["identity", "export"],
@@ -31,9 +24,9 @@ export const command: Command = {
     const output = values.one("output") ?? "";
     const path = outputFile("certificates", output, terminal.folder);
     refuseOverwriting(path, "certificates");
-    const exported = (await call
+    const exported = await call
       .agent()
-      .get(`/v1/certificates?of=${values.has("all") ? "all" : "self"}`)) as Exported;
+      .get(`/v1/certificates?of=${values.has("all") ? "all" : "self"}`);
     const decoded = (texts: readonly string[]) => texts.map((text) => Buffer.from(text, "base64"));
     const certificates = decoded(exported.certificates);
     writeCertificateFile(path, {

@@ -1,6 +1,6 @@
 /** `grapevine identity install`: puts certificates and lists of roots in force. */
 import { resolve } from "node:path";
-import type { Installation, InstalledRow } from "../../agent/identity/administration.ts";
+import type { InstalledRow } from "../../agent/identity/administration.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { CertificateFile } from "../../transport/identity/certificate-file.ts";
 import { isoDate, warn } from "../authority.ts";
@@ -78,7 +78,7 @@ async function installInMesh(call: Call, file: CertificateFile): Promise<number>
   const body = { histories: encoded(file.histories), certificates: encoded(file.certificates) };
   if (!call.json) call.terminal.err("waiting for the members to confirm\n");
   const options = { body, timeoutMs: ANSWER_TIMEOUT_MS };
-  const result = (await call.agent().request("POST", "/v1/certificates", options)) as Installation;
+  const result = await call.agent().request("POST", "/v1/certificates", options);
   const { roots, rootsProblem, certificates } = result;
   if (rootsProblem !== "")
     warn(call, [`the list of roots is not in force everywhere: ${rootsProblem}`]);

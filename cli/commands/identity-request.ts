@@ -51,7 +51,7 @@ export const command: Command = {
 async function askAgent(call: Call, name: string | undefined) {
   const answer = await call.agent().request("POST", "/v1/certificates/request", { body: { name } });
   return {
-    bytes: Buffer.from((answer as { request: string }).request, "base64"),
+    bytes: Buffer.from(answer.request, "base64"),
     key: "with the running agent",
   };
 }

@@ -1,6 +1,6 @@
 /** `grapevine leave`: the agent drains, leaves the mesh and stops. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AgentClient } from "../../agent/client/agent-client.ts";
+import type { AgentClient } from "../../agent/api/agent-client.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { Command } from "../command.ts";
 import { print } from "../output.ts";
@@ -45,7 +45,7 @@ async function gone(agent: AgentClient): Promise<void> {
   const deadline = performance.now() + GONE_TIMEOUT_MS;
   while (performance.now() < deadline) {
     try {
-      await agent.request("GET", "/v1/status", { timeoutMs: 1_000 });
+      await agent.get("/v1/status", { timeoutMs: 1_000 });
     } catch (error) {
       if (error instanceof GrapevineError && error.short === "agent_unreachable") return;
     }

@@ -1,7 +1,7 @@
 /**
  * `grapevine maintenance`: starts or ends the maintenance of this host or of an instance on it.
  */
-import type { OutOfService } from "../../agent/registrations/maintenance.ts";
+import type { MaintenanceEnd } from "../../agent/api/contract.ts";
 import { instanceName, listNames } from "../../observe/format.ts";
 import { type Call, type Command, usageError } from "../command.ts";
 import { INSTANCE_FLAG, onlyInstance } from "../only-instance.ts";
@@ -43,24 +43,19 @@ export const command: Command = {
     const agent = call.agent();
     if (state === "off") {
       const answer = await agent.request("DELETE", PATH, { body: place });
-      return showEnd(call, answer as Ended, what);
+      return showEnd(call, answer, what);
     }
     const reason = call.values.one("reason");
     const body = { ...place, ...(reason === undefined ? {} : { reason }) };
     const answer = await agent.request("PUT", PATH, { body, timeoutMs: DRAIN_TIMEOUT_MS });
-    const { inFlight } = answer as OutOfService & { readonly inFlight: number };
+    const { inFlight } = answer;
     const rest = inFlight === 0 ? "no requests in flight" : `${inFlight} requests still in flight`;
     return print(call, answer, () => `${what} is in maintenance; ${rest}\n`);
   },
 };
 
-/** Agents of earlier releases tell neither. */
-interface Ended {
-  readonly wasInMaintenance?: boolean;
-  readonly remaining?: readonly OutOfService[];
-}
-
-function showEnd(call: Call, answer: Ended, what: string): number {
+/** Agents of earlier releases omit the fields. */
+function showEnd(call: Call, answer: Partial<MaintenanceEnd>, what: string): number {
   const { wasInMaintenance = true, remaining = [] } = answer;
   const names = remaining.map(({ service, instance }) =>
     service === null ? "this host" : instanceName(service, instance ?? ""),

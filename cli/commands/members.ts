@@ -21,7 +21,7 @@ export const command: Command = {
   flags: [{ name: "all", kind: "switch", summary: "include members that left long ago" }],
   examples: ["grapevine members", "grapevine members --json"],
   async run(call) {
-    const all = (await call.agent().get("/v1/members")) as readonly MemberShape[];
+    const all = await call.agent().get("/v1/members");
     const isShown = ({ status, replaced, sinceMs }: MemberShape) =>
       call.values.has("all") || (status !== "left" && !replaced) || sinceMs < LEFT_SHOWN_MS;
     const members = all.filter(isShown);

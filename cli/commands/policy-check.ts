@@ -63,12 +63,11 @@ async function checkRequired(call: Call, file: string): Promise<number> {
 
 async function showReplay(call: Call, objects: readonly PolicyObject[]): Promise<number> {
   const namespace = call.values.one("namespace");
-  const query = namespace === undefined ? "" : `?${new URLSearchParams({ namespace })}`;
-  const answer = await call
+  const query = namespace === undefined ? "" : (`?${new URLSearchParams({ namespace })}` as const);
+  const changed = await call
     .agent()
     .request("POST", `/v1/policies/replay${query}`, { body: { objects } });
-  const changed = answer as readonly ReplayedRequest[];
-  const recent = (await call.agent().get("/v1/requests?last=1")) as readonly unknown[];
+  const recent = await call.agent().get("/v1/requests?last=1");
   if (recent.length === 0) warn(call, "this agent has no recent requests, so nothing was compared");
   return print(call, changed, () => {
     if (changed.length === 0) return "no recent request would change\n";

@@ -1,5 +1,3 @@
-/** `grapevine policy diff`: compares files with the policies in force. */
-import type { PolicyObject } from "../../core/policy.ts";
 import type { Command } from "../command.ts";
 import { print } from "../output.ts";
 import { type Difference, differencesOf, formatDifferences } from "../policy-differences.ts";
@@ -35,7 +33,7 @@ export const command: Command = {
     const { isSecret, wantedPolicies } = await import("../../agent/policies/changes.ts");
     const { keyOf } = await import("../../membership/policies/policy-store.ts");
     const namespace = await namespaceOf(call);
-    const listed = (await call.agent().get("/v1/policies")) as readonly PolicyObject[];
+    const listed = await call.agent().get("/v1/policies");
     const inForce = new Map(
       wantedPolicies(
         listed.map(({ conflicts: _, ...object }) => object),

@@ -1,32 +1,10 @@
 /** `grapevine policy get`: lists the policies in force, with their status. */
 
-import type { PolicySignature } from "../../observe/contract.ts";
+import type { PolicyShape } from "../../agent/api/contract.ts";
 import { type Command, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { readKind } from "../policy-kinds.ts";
 import { type Cell, formatTable, printable } from "../text-table.ts";
-
-interface WithConditions {
-  readonly conditions?: readonly {
-    readonly type: string;
-    readonly status: string;
-    readonly reason: string;
-    readonly message?: string;
-  }[];
-}
-
-interface Shown {
-  readonly kind: string;
-  readonly metadata: { readonly name: string; readonly namespace?: string };
-  readonly status: WithConditions & {
-    /** Earlier agents do not report it. */
-    readonly signature?: PolicySignature;
-    readonly parents?: readonly WithConditions[];
-    readonly ancestors?: readonly WithConditions[];
-    readonly listeners?: readonly WithConditions[];
-  };
-  readonly conflicts?: readonly { readonly signer: string }[];
-}
 
 const WIDTH = 120;
 /** Reasons of Gateways that only repeat what is wrong with a listener. */
@@ -64,7 +42,7 @@ export const command: Command = {
       throw usageError(`--output: expects yaml or json, not "${output}"`);
     }
     const query = queryOf(call.positionals[0], call.values.one("namespace"));
-    const policies = (await call.agent().get(`/v1/policies${query}`)) as readonly Shown[];
+    const policies = await call.agent().get(`/v1/policies${query}`);
     if (output === "yaml") {
       const { stringify } = await import("yaml");
       const documents = policies.map(({ conflicts: _, ...policy }) => stringify(policy));
@@ -79,7 +57,7 @@ export const command: Command = {
 };
 
 /** A policy that some agents ignore looks like protection, so they are named without being asked for. */
-function notesOf(policies: readonly Shown[]): string {
+function notesOf(policies: readonly PolicyShape[]): string {
   const notes = policies.flatMap(({ kind, metadata, status }) =>
     (status.conditions ?? [])
       .filter(({ reason }) => reason === "UnknownToAgents")
@@ -91,7 +69,7 @@ function notesOf(policies: readonly Shown[]): string {
   return notes.join("");
 }
 
-function queryOf(wanted: string | undefined, namespace: string | undefined): string {
+function queryOf(wanted: string | undefined, namespace: string | undefined): "" | `?${string}` {
   const query = new URLSearchParams();
   if (wanted !== undefined) {
     const [kind = "", name] = wanted.split("/");
@@ -103,24 +81,24 @@ function queryOf(wanted: string | undefined, namespace: string | undefined): str
 }
 
 const COLUMNS = [
-  { title: "KIND", cell: ({ kind }: Shown) => kind },
-  { title: "NAMESPACE", cell: ({ metadata }: Shown) => metadata.namespace ?? "" },
-  { title: "NAME", cell: ({ metadata }: Shown) => metadata.name, cut: true },
+  { title: "KIND", cell: ({ kind }: PolicyShape) => kind },
+  { title: "NAMESPACE", cell: ({ metadata }: PolicyShape) => metadata.namespace ?? "" },
+  { title: "NAME", cell: ({ metadata }: PolicyShape) => metadata.name, cut: true },
   { title: "STATUS", cell: statusCell },
   { title: "SIGNER", cell: signerCell },
   {
     title: "SIGNED",
-    cell: ({ status }: Shown) => status.signature?.signedAt ?? "",
+    cell: ({ status }: PolicyShape) => status.signature?.signedAt ?? "",
     optional: true,
   },
 ];
 
-function signerCell({ status: { signature } }: Shown): Cell {
+function signerCell({ status: { signature } }: PolicyShape): Cell {
   const text = signature?.signer ?? "";
   return signature?.signerRevoked === true ? { text: `${text} (revoked)`, style: "red" } : { text };
 }
 
-function statusCell({ status, conflicts }: Shown): Cell {
+function statusCell({ status, conflicts }: PolicyShape): Cell {
   if (conflicts !== undefined) {
     const signers = [...new Set(conflicts.map(({ signer }) => signer))].join(", ");
     return { text: `conflict with ${signers}`, style: "yellow" };

@@ -2,11 +2,6 @@
 import type { Command } from "../command.ts";
 import { print } from "../output.ts";
 
-interface Reloaded {
-  readonly changed: readonly string[];
-  readonly ignored: readonly string[];
-}
-
 export const command: Command = {
   path: ["reload"],
   summary: "reload the agent's configuration",
@@ -14,7 +9,7 @@ export const command: Command = {
   flags: [],
   examples: ["grapevine reload"],
   async run(call) {
-    const reloaded = (await call.agent().request("POST", "/v1/reload")) as Reloaded;
+    const reloaded = await call.agent().request("POST", "/v1/reload");
     return print(call, reloaded, () => {
       const { changed, ignored } = reloaded;
       const effect = changed.length === 0 ? "nothing changed" : `changed: ${changed.join(", ")}`;

@@ -69,9 +69,9 @@ export const command: Command = {
       const value = values.one(name);
       if (value !== undefined) query.set(name, value);
     }
-    const report = (await call.agent().request("GET", `/v1/report?${query}`, {
+    const report = await call.agent().get(`/v1/report?${query}`, {
       timeoutMs: TIMEOUT_MS,
-    })) as Report;
+    });
     const { namespace, regions, signers } = report;
     if (namespace !== "" && regions.length === 0) {
       const lack = signers.length === 0 ? "and no policy" : "with instances, only policies";

@@ -28,7 +28,7 @@ export const command: Command = {
     const answers: Answer[] = [];
     for (const list of [...readFormerRevocations(path), readRevocationFile(path)]) {
       const body = { list: Buffer.from(list).toString("base64") };
-      answers.push((await call.agent().request("POST", "/v1/revocations", { body })) as Answer);
+      answers.push(await call.agent().request("POST", "/v1/revocations", { body }));
     }
     const result = combine(answers);
     warn(call, warningsOf(result));

@@ -7,8 +7,7 @@
 
 import { existsSync } from "node:fs";
 import { basename } from "node:path";
-import type { NodeStatus } from "../../agent/api/status.ts";
-import type { AgentClient } from "../../agent/client/agent-client.ts";
+import type { AgentClient } from "../../agent/api/agent-client.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { ServiceName } from "../../core/names.ts";
 import { type Call, type Command, usageError } from "../command.ts";
@@ -78,7 +77,7 @@ async function run(call: Call): Promise<number> {
   }
   const service = given === undefined ? undefined : readServiceName(given);
   const agent = call.agent();
-  const { addresses, kubernetesNames } = (await agent.get("/v1/status")) as NodeStatus;
+  const { addresses, kubernetesNames } = await agent.get("/v1/status");
   const lease = service && (await register(call, agent, service));
   const workload = readServiceName(as ?? given ?? "");
   let result: RunResult;

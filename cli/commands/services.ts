@@ -17,11 +17,11 @@ export const command: Command = {
     const [name] = call.positionals;
     const style = call.terminal.style;
     if (name === undefined) {
-      const services = (await call.agent().get("/v1/services")) as readonly ServiceShape[];
+      const services = await call.agent().get("/v1/services");
       return print(call, services, () => list(services, style));
     }
     const path = servicePath(readServiceName(name));
-    const service = (await call.agent().get(path)) as ServiceShape;
+    const service = await call.agent().get(path);
     return print(call, [service], () => instances(service, style));
   },
 };

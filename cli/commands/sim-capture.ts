@@ -64,11 +64,8 @@ export const command: Command = {
     const name = values.one("output");
     const path = name === undefined ? undefined : outputFile("mesh file", name, terminal.folder);
     const agent = call.agent();
-    const profile = (await agent.request(
-      "GET",
-      `/v1/mesh/profile?lastMs=${lastMs}`,
-    )) as MeshProfile;
-    const policies = (await agent.request("GET", "/v1/policies")) as PolicyObject[];
+    const profile = await agent.get(`/v1/mesh/profile?lastMs=${lastMs}`);
+    const policies = await agent.get("/v1/policies");
     const captured = capture(profile, policies, `k${randomBytes(KEY_BYTES).toString("hex")}`);
     await using runner = openRunner(call);
     // The traffic cannot be captured again later, so a replay that fails must not cost the file.

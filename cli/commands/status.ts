@@ -1,20 +1,14 @@
 /** `grapevine status`: shows whether the mesh is healthy, and the state of the agent. */
 import type { NodeStatus } from "../../agent/api/status.ts";
-import type { MemberState } from "../../core/types.ts";
-import type { Unheard, Verdict } from "../../observe/contract.ts";
 import { type Command, usageError } from "../command.ts";
 import { formatAge } from "../format.ts";
 import { print, warnOfUnheard } from "../output.ts";
 import { columns, printable } from "../text-table.ts";
 import { formatVerdict } from "../verdict.ts";
 
-type StatusShape = Omit<NodeStatus, "encryption" | "dataLoop" | "dataThreads"> & {
-  readonly encryption?: NodeStatus["encryption"];
-  readonly dataLoop?: NodeStatus["dataLoop"];
-  readonly dataThreads?: NodeStatus["dataThreads"];
-  readonly members: Readonly<Record<MemberState, number>>;
-  readonly services: number;
-};
+/** Earlier releases omit these. */
+type Newer = "encryption" | "dataLoop" | "dataThreads";
+type StatusShape = Omit<NodeStatus, Newer> & Partial<Pick<NodeStatus, Newer>>;
 
 /** Shown only if there are such members. */
 const RARE_STANDINGS = ["revoked", "replaced"];
@@ -45,10 +39,10 @@ export const command: Command = {
       throw usageError(`--fail-on: expects ${LEVELS.join(" or ")}, not "${failOn}"`);
     }
     const agent = call.agent();
-    const status = (await agent.get("/v1/status")) as StatusShape;
+    const status: StatusShape = await agent.get("/v1/status");
     // An agent that has not been restarted since an upgrade may not know the path.
     const asked = agent.get("/v1/mesh/verdict").catch(() => undefined);
-    const mesh = (await asked) as (Verdict & { readonly unheard: Unheard }) | undefined;
+    const mesh = await asked;
     const { terminal } = call;
     warnOfUnheard(call, mesh?.unheard, "the verdict lacks their reports");
     print(call, mesh === undefined ? status : { ...status, mesh }, () => {

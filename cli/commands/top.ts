@@ -1,5 +1,3 @@
-/** `grapevine top`: shows the services of the mesh and their problems, refreshed continuously. */
-import type { Overview } from "../../observe/contract.ts";
 import type { Command } from "../command.ts";
 import { print, warnOfUnheard } from "../output.ts";
 import { SORTS, topScreen } from "../top-screen.ts";
@@ -27,7 +25,7 @@ export const command: Command = {
   async run(call) {
     const { terminal, values, json } = call;
     const agent = call.agent();
-    const ask = async () => (await agent.get("/v1/mesh/overview")) as Overview;
+    const ask = async () => await agent.get("/v1/mesh/overview");
     if (values.has("once") || json || terminal.rows === undefined) {
       const overview = await ask();
       warnOfUnheard(call, overview.unheard, "their requests are not counted");

@@ -1,7 +1,6 @@
 /** `grapevine workload list`: lists the workloads that have credentials on this host. */
 import type { Command } from "../command.ts";
 import { print } from "../output.ts";
-import type { WorkloadShape } from "../workloads.ts";
 
 export const command: Command = {
   path: ["workload", "list"],
@@ -11,7 +10,7 @@ export const command: Command = {
   flags: [],
   examples: ["grapevine workload list"],
   async run(call) {
-    const found = (await call.agent().get("/v1/workloads")) as readonly WorkloadShape[];
+    const found = await call.agent().get("/v1/workloads");
     return print(call, found, () => {
       return found.length === 0
         ? "no workloads\n"

@@ -14,7 +14,7 @@ export const command: Command = {
   examples: ["grapevine workload remove shop/orders"],
   async run(call) {
     const { namespace, name } = readServiceName(call.positionals[0] ?? "");
-    const path = `/v1/workloads/${namespace}/${name}`;
+    const path = `/v1/workloads/${namespace}/${name}` as const;
     const removed = await call.agent().request("DELETE", path);
     return print(call, removed, () => `removed the workload ${namespace}/${name}\n`);
   },

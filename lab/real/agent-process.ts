@@ -7,7 +7,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { AgentClient } from "../../agent/client/agent-client.ts";
+import { AgentClient } from "../../agent/api/agent-client.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { RelayGate } from "./relay.ts";

@@ -4,7 +4,7 @@
  * simulator reads the tables directly; this uses the local sockets.
  */
 import { createHash } from "node:crypto";
-import type { MemberShape, ServiceShape } from "../../agent/api/shapes.ts";
+import type { MemberShape } from "../../agent/api/shapes.ts";
 import type { AgentProcess } from "./agent-process.ts";
 
 /** Maximum number of disagreements listed. */
@@ -24,8 +24,8 @@ export async function takeListings(agents: readonly AgentProcess[]): Promise<Lis
 
 async function takeListing(agent: AgentProcess): Promise<Listing> {
   const client = agent.life?.client;
-  const members = (await client?.get("/v1/members")) as readonly MemberShape[] | undefined;
-  const services = (await client?.get("/v1/services")) as readonly ServiceShape[] | undefined;
+  const members = await client?.get("/v1/members");
+  const services = await client?.get("/v1/services");
   const placed = (services ?? []).flatMap(({ namespace, name, instances }) =>
     instances.map((instance) => ({ ...instance, key: `${namespace}/${name}/${instance.id}` })),
   );

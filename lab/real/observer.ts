@@ -4,6 +4,7 @@
  * not contain; its decision records show where requests went. If an event about a member arrives
  * while the list is being fetched, the list is ignored for that member.
  */
+import type { PathOf } from "../../agent/api/contract.ts";
 import type { MemberShape } from "../../agent/api/shapes.ts";
 import type { MeshEvent } from "../../agent/telemetry/events.ts";
 import type { DecisionRecord } from "../../core/record.ts";
@@ -78,7 +79,7 @@ export class Observer {
 
   async #follow(): Promise<void> {
     try {
-      const path = `/v1/events?replay=${REPLAYED}`;
+      const path = `/v1/events?replay=${REPLAYED}` as const;
       const options = { signal: this.#life.over };
       for await (const line of this.#life.client.subscribe(path, options)) {
         this.#onEvent(JSON.parse(line) as MeshEvent);
@@ -152,11 +153,11 @@ export class Observer {
   }
 
   async #members(): Promise<readonly MemberShape[]> {
-    return (await this.#ask("/v1/members")) as readonly MemberShape[];
+    return await this.#ask("/v1/members");
   }
 
   async #askRecords(): Promise<void> {
-    const records = (await this.#ask(`/v1/requests?last=${RECORDS}`)) as readonly DecisionRecord[];
+    const records = await this.#ask(`/v1/requests?last=${RECORDS}`);
     for (const record of records.toReversed()) {
       if (this.#recorded.has(record.id)) continue;
       this.#recorded.add(record.id);
@@ -196,7 +197,7 @@ export class Observer {
     }
   }
 
-  async #ask(path: string): Promise<unknown> {
-    return await this.#life.client.request("GET", path, { timeoutMs: ASK_MS });
+  #ask<Path extends PathOf<"GET">>(path: Path) {
+    return this.#life.client.get(path, { timeoutMs: ASK_MS });
   }
 }

@@ -78,7 +78,7 @@ export class Registrations {
     id: string,
     body: unknown,
   ): Promise<boolean> {
-    const path = `/v1/services/${NAMESPACE}/${service}/${id}`;
+    const path = `/v1/services/${NAMESPACE}/${service}/${id}` as const;
     while (!this.#signal.aborted) {
       const { life } = agent;
       try {

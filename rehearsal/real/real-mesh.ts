@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AgentClient } from "../../agent/client/agent-client.ts";
+import type { AgentClient } from "../../agent/api/agent-client.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { isLabel } from "../../core/names.ts";
 import { AgentProcess } from "../../lab/real/agent-process.ts";
@@ -143,11 +143,11 @@ export class RealMesh implements AsyncDisposable {
   async #isFormed(): Promise<boolean> {
     const wanted = [...this.mesh.services.values()].flatMap(({ hosts }) => hosts).length;
     const counts = this.hosts.map(async ({ agent }) => {
-      const list = async (path: string, field: string) => {
-        const rows = (await agent.life?.client.request("GET", path)) as Record<string, unknown[]>[];
-        return rows.flatMap((row) => row[field]).length;
-      };
-      return (await list("/v1/services", "instances")) + (await list("/v1/actors", "hosts"));
+      const client = agent.life?.client;
+      if (client === undefined) throw new Error("an agent has ended before the mesh formed");
+      const instances = (await client.get("/v1/services")).flatMap((each) => each.instances);
+      const hosts = (await client.get("/v1/actors")).flatMap((each) => each.hosts);
+      return instances.length + hosts.length;
     });
     return (await Promise.all(counts)).every((count) => count >= wanted);
   }

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import type { AgentClient } from "../../agent/client/agent-client.ts";
+import type { AgentClient } from "../../agent/api/agent-client.ts";
 import { Lease } from "../../cli/lease.ts";
 import { GrapevineError } from "../../core/errors.ts";
 

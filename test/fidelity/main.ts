@@ -74,7 +74,7 @@ async function captureShop(layout: MeshFile): Promise<MeshFile> {
   )) as MeshProfile;
   const { text } = capture(
     profile,
-    (await real.client.request("GET", "/v1/policies")) as PolicyObject[],
+    await real.client.get("/v1/policies"),
     "k",
   );
   process.stderr.write(text);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { connect, createServer } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import type { WorkloadShape } from "../../cli/workloads.ts";
+import type { Responses } from "../../agent/api/contract.ts";
 import { type AgentProcess, Fleet, get } from "../support/fleet.ts";
 import { eventually } from "../support/polling.ts";
 import { freePort } from "../support/ports.ts";
@@ -148,7 +148,11 @@ it("access", async () => {
   // This service has no port for metrics.
   await apply(text, expect.stringMatching(/^[^\n]*PortNotFound[^\n]*port 9090[^\n]*\n$/));
   const statuses = async (workload: string) => {
-    const { proxy } = (await fleet.api(agent, "PUT", `/v1/workloads/${workload}`)) as WorkloadShape;
+    const { proxy } = (await fleet.api(
+      agent,
+      "PUT",
+      `/v1/workloads/${workload}`,
+    )) as Responses["PUT /v1/workloads/*/*"];
     const { username, password } = new URL(proxy ?? "");
     const token = Buffer.from(`${username}:${password}`).toString("base64");
     const headers = { "proxy-authorization": `Basic ${token}` };

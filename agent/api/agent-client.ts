@@ -2,15 +2,15 @@
  * Client of the local agent's Unix socket. Every failure becomes a GrapevineError whose message
  * names the socket and a remedy.
  */
+
 import * as http from "node:http";
 import { GrapevineError, isLocalErrorCode, isRequestErrorCode } from "../../core/errors.ts";
+import type { Method, PathOf, ResponseTo } from "./contract.ts";
 
 /** The local API answers immediately, except when joining or leaving. */
 const TIMEOUT_MS = 15_000;
 /** Far more than a list of 20,000 members. */
 const ANSWER_BYTES_MAX = 256 * 1024 * 1024;
-
-type Method = "GET" | "PUT" | "POST" | "DELETE";
 
 export interface RequestOptions {
   /** Sent as JSON. */
@@ -29,16 +29,20 @@ export class AgentClient {
     this.socket = socket;
   }
 
-  /** Returns the JSON of the response, or undefined if it has no body. Throws GrapevineError. */
-  async request(method: Method, path: string, options: RequestOptions = {}): Promise<unknown> {
+  /** Throws GrapevineError. An agent of an earlier release omits the fields that were added since. */
+  async request<Verb extends Method, Path extends PathOf<Verb>>(
+    method: Verb,
+    path: Path,
+    options: RequestOptions = {},
+  ): Promise<ResponseTo<`${Verb} ${Path}`>> {
     const { status, text } = await this.#exchange(method, path, options);
     const json = text === "" ? undefined : parseJson(text);
-    if (status >= 200 && status < 300) return json;
+    if (status >= 200 && status < 300) return json as ResponseTo<`${Verb} ${Path}`>;
     throw problemError(status, json, text);
   }
 
-  async get(path: string): Promise<unknown> {
-    return await this.request("GET", path);
+  get<Path extends PathOf<"GET">>(path: Path, options?: RequestOptions) {
+    return this.request("GET", path, options);
   }
 
   /** Yields the messages of a WebSocket until it closes normally or `signal` is aborted. */
