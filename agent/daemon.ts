@@ -25,8 +25,7 @@ export async function runAgent(config: AgentConfig): Promise<never> {
   const log = new Log({ level: config.logLevel });
   guardProcess(log);
   const platform = await openPlatform(config, log);
-  const agent = await Agent.open(platform?.config ?? config, log);
-  agent.platform = platform;
+  const agent = await Agent.open(platform?.config ?? config, log, { platform });
   listenToSignals(agent, log);
   const cutOff = await serve(agent).catch(async (error: unknown) => {
     await agent.stop();
@@ -47,7 +46,7 @@ async function serve(agent: Agent): Promise<number> {
   const { config, events, failure } = agent.parts;
   const over = Promise.race([agent.left, failure.promise]);
   await Promise.race([agent.join(), over]);
-  if (!agent.isLeaving) await Promise.race([agent.platform?.start(agent), over]);
+  if (!agent.isLeaving) await Promise.race([agent.platform?.start(agent.asHost()), over]);
   if (!agent.isLeaving) {
     process.stdout.write(`${readyLine(agent, config.json)}\n`);
     events.publish("agent.ready", {});

@@ -27,6 +27,7 @@ describe("the repository", () => {
       "keeps the code of each kind of policy from importing their table",
       rules.kindsUseTheirSchemas,
     ],
+    ["keeps the daemon small", rules.daemonStaysSmall],
     ["keeps time, randomness and I/O out of the pure folders", rules.pureFolders],
     ["imports restricted packages only where allowed", rules.guests],
     ["has short functions", rules.shortFunctions],

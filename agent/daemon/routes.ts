@@ -30,7 +30,7 @@ export function routesOf(agent: Agent): Route[] {
   return [
     ...agentRoutes({
       status: () => status(agent),
-      captureReport: () => agent.parts.captureReport(),
+      captureReport: () => agent.captureReport(),
       leave: () => agent.leave(),
       reload: () => reload(parts),
       sessions: parts.sessions,
@@ -117,7 +117,7 @@ function status(agent: Agent): NodeStatus {
     unreached: addressing.unreached(),
     vip: agent.parts.names.status(),
     kubernetesNames: agent.parts.config.kubernetesNames,
-    capture: agent.parts.captureReport().source,
+    capture: agent.captureReport().source,
     closedPorts: closedPortsOf(agent.parts),
     encryption: encryption(),
     dataLoop: dataPlane.dataLoop,

@@ -94,7 +94,7 @@ async function familiesOfAgent(): Promise<readonly Family[]> {
     folder: folder.path,
     host: hostFacts(),
   });
-  const agent = await Agent.open(config, new Log({ level: "error" }), false);
+  const agent = await Agent.open(config, new Log({ level: "error" }), { withApi: false });
   try {
     await agent.join();
     return agent.parts.registry.families();

@@ -5,7 +5,6 @@
  */
 import { parseArgs } from "node:util";
 import { formatTable } from "../../cli/text-table.ts";
-import type { PolicyObject } from "../../core/policy.ts";
 import { formatDuration } from "../../observe/format.ts";
 import type { MeshProfile } from "../../observe/profile/contract.ts";
 import { capture } from "../../rehearsal/capture/capture.ts";
@@ -72,11 +71,7 @@ async function captureShop(layout: MeshFile): Promise<MeshFile> {
     "GET",
     "/v1/mesh/profile?lastMs=50000",
   )) as MeshProfile;
-  const { text } = capture(
-    profile,
-    await real.client.get("/v1/policies"),
-    "k",
-  );
+  const { text } = capture(profile, await real.client.get("/v1/policies"), "k");
   process.stderr.write(text);
   return withGuessesAnswered(readMeshText(text, "captured"), layout);
 }

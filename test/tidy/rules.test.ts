@@ -1,6 +1,7 @@
 /** Each house rule is fed something that breaks it: a rule that cannot fail protects nothing. */
 import { describe, expect, it } from "vitest";
 import {
+  daemonStaysSmall,
   deadExports,
   deadFiles,
   errorsAreDocumented,
@@ -75,6 +76,13 @@ describe("the order of subfolders", () => {
     const source = 'import type { AgentParts } from "../daemon/parts.ts";';
     expect(check(partsStayInDaemon, { "agent/embedded/a.ts": source })).toHaveLength(1);
     expect(check(partsStayInDaemon, { "agent/daemon/a.ts": source })).toEqual([]);
+  });
+
+  it("allows the daemon twenty files", () => {
+    const files = (length: number) =>
+      Object.fromEntries(Array.from({ length }, (_, at) => [`agent/daemon/part-${at}.ts`, ""]));
+    expect(check(daemonStaysSmall, files(20))).toEqual([]);
+    expect(check(daemonStaysSmall, files(21))).toHaveLength(1);
   });
 });
 

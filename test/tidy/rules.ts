@@ -132,6 +132,16 @@ export const partsStayInDaemon: Rule = (files) =>
       .map(({ line }) => `${path}:${line}: declare the options that it needs, not AgentParts`);
   });
 
+const DAEMON_FILES_MAX = 20;
+
+/** The daemon only assembles; what decides something belongs to the folder of its subject. */
+export const daemonStaysSmall: Rule = (files) => {
+  const { length } = files.filter(({ path }) => path.startsWith("agent/daemon/"));
+  if (length <= DAEMON_FILES_MAX) return [];
+  const remedy = "move one to the folder of its subject";
+  return [`agent/daemon: ${length} files, and the limit is ${DAEMON_FILES_MAX}; ${remedy}`];
+};
+
 /** What the pure folders and the simulator must not use, and what they use instead. */
 const AMBIENT: Readonly<Record<string, string>> = {
   Date: "the `now` argument, or Clock.wall() for leases and certificates",

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { CaptureConcerns } from "../../../agent/capture/capture-concerns.ts";
 import { planContainers, wantedNamespaces } from "../../../agent/capture/containers.ts";
 import { readLabels } from "../../../agent/capture/labels.ts";
-import { CaptureConcerns } from "../../../agent/daemon/capture-concerns.ts";
 import type { Container } from "../../../transport/capture/contract.ts";
 
 function container(labels: Record<string, string>, rest: Partial<Container> = {}): Container {

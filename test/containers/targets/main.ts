@@ -4,12 +4,12 @@
  */
 import { createServer } from "node:http";
 import { json } from "node:stream/consumers";
+import { openCapture } from "../../../agent/capture/open-capture.ts";
 import { runParent } from "../../../agent/capture/parent.ts";
-import type { WantedCapture } from "../../../agent/capture/wanted.ts";
+import type { CaptureReport, WantedCapture } from "../../../agent/capture/wanted.ts";
 import { loadConfig } from "../../../agent/config/load.ts";
 import { hostFacts } from "../../../agent/config/paths.ts";
 import { Agent } from "../../../agent/daemon/agent.ts";
-import { openCapture } from "../../../agent/daemon/open-capture.ts";
 import { Log } from "../../../agent/telemetry/log.ts";
 import { parentLink } from "../../../transport/capture/parent-link.ts";
 
@@ -17,9 +17,19 @@ const flags = { dev: true, kubernetes: "node" };
 const { config } = loadConfig({ flags, env: process.env, folder: "/", host: hostFacts() });
 if (parentLink() === undefined) process.exit(await runParent(config));
 
-const agent = await Agent.open(config, new Log({ level: "info" }));
+let report = (): CaptureReport | undefined => undefined;
+const idle = async () => {};
+const platform = {
+  start: idle,
+  beforeLeave: idle,
+  stop: idle,
+  notReady: () => [],
+  captureReport: () => report(),
+};
+const agent = await Agent.open(config, new Log({ level: "info" }), { platform });
 await agent.join();
-const capture = openCapture(agent);
+const capture = openCapture(agent.asHost(), { report: platform.captureReport });
+report = () => ({ source: "kubernetes", problem: "", namespaces: capture.states() });
 parentLink()?.onSignal(async () => {
   await capture.drain();
   await agent.leave();

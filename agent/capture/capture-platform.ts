@@ -1,49 +1,55 @@
 /** `grapevine agent --capture`: this host, or the containers of its engine. */
+
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { HOST_NAMESPACE } from "../../transport/capture/contract.ts";
 import { RESOLV_CONF, readResolvers, SystemServers } from "../../transport/dns/resolv-conf.ts";
-import type { Capture } from "../capture/capture.ts";
-import { CapturedHosts } from "../capture/captured-hosts.ts";
+import type { AgentConfig } from "../config/config.ts";
+import type { Registration } from "../registrations/registration.ts";
+import type { RegisteredInstance } from "../registrations/row.ts";
+import type { Capture } from "./capture.ts";
+import { CapturedHosts } from "./captured-hosts.ts";
 import {
   containerStates,
   type PlannedContainer,
   planContainers,
   wantedNamespaces,
-} from "../capture/containers.ts";
-import { engineSocketOf } from "../capture/engine-socket.ts";
-import { isGuarded, plaintextPortsOf } from "../capture/guarded.ts";
-import type { AgentConfig } from "../config/config.ts";
-import type { Registration } from "../registrations/registration.ts";
-import type { RegisteredInstance } from "../registrations/row.ts";
-import type { Agent } from "./agent.ts";
+} from "./containers.ts";
+import { engineSocketOf } from "./engine-socket.ts";
+import { isGuarded, plaintextPortsOf } from "./guarded.ts";
 import { openCapture, requireParent } from "./open-capture.ts";
-import type { AgentParts } from "./parts.ts";
-import type { Platform } from "./platform.ts";
+import type { Platform, PlatformHost } from "./platform.ts";
+import type { CaptureReport } from "./wanted.ts";
 
 /** For what changes without notice: the host's DNS servers, and the rights in the agent's certificate. */
 const POLL_MS = 2_000;
 const FIRST_CHECKS_POLL_MS = 20;
 const FIRST_CHECKS_MS_MAX = 5_000;
 
-export function openCapturePlatform(config: AgentConfig): Platform<Agent> {
+export function openCapturePlatform(config: AgentConfig): Platform {
   const socket = engineSocketOf(config);
   let capture: Capture | undefined;
   let isStarted = false;
+  let engine: ReturnType<typeof followEngine> | undefined;
+  const report = () =>
+    engine?.report() ??
+    (capture && { source: config.capture, problem: "", namespaces: capture.states() });
   return {
-    start: async ({ parts }) => {
+    start: async (host) => {
       if (socket === undefined) {
-        capture = openCapture({ parts });
+        capture = openCapture(host, { report });
         await followHost(capture);
       } else {
-        const log = parts.log.component("capture");
+        const log = host.log.component("capture");
         const hosts = new CapturedHosts(config.dataDir, (text) => log.warn(text));
-        capture = openCapture({ parts, hosts });
-        await followEngine(capture, hosts, parts, socket);
+        capture = openCapture(host, { report, hosts });
+        engine = followEngine(capture, hosts, host, socket);
+        await engine.start();
       }
       isStarted = true;
     },
+    captureReport: report,
     notReady: () => (isStarted ? [] : ["calls are not captured yet"]),
     beforeLeave: async () => {},
     listeners: () => capture,
@@ -58,33 +64,33 @@ function followHost(capture: Capture): Promise<void> {
     const listed = readResolvers(existsSync(RESOLV_CONF) ? readFileSync(RESOLV_CONF, "utf8") : "");
     const others = behindStub.list().flatMap(({ host }) => (host.includes("%") ? [] : host));
     const resolvers = [...new Set([...listed, ...others])];
-    const host = {
+    const namespace = {
       path: HOST_NAMESPACE,
       name: "this host",
       caller: { workload: undefined },
       guardedPorts: [],
       resolvers,
     };
-    return capture.set({ namespaces: [host], targets: [] });
+    return capture.set({ namespaces: [namespace], targets: [] });
   };
   setInterval(update, POLL_MS).unref();
   return update();
 }
 
-async function followEngine(
+function followEngine(
   capture: Capture,
   hosts: CapturedHosts,
-  parts: AgentParts,
+  host: PlatformHost,
   socket: string,
-): Promise<void> {
-  const { config, node } = parts;
+): { start(): Promise<void>; report(): CaptureReport } {
+  const { config, node } = host;
   const parent = requireParent();
-  const log = parts.log.component("capture");
+  const log = host.log.component("capture");
   let planned: readonly PlannedContainer[] = [];
   let refused = new Map<Registration, string>();
   let problem = "";
   let isCapturing = false;
-  let { certificate } = parts.trust.identity;
+  let { certificate } = host.trust.identity;
   let documents = node.policies.documents();
   const update = async () => {
     documents = node.policies.documents();
@@ -112,36 +118,33 @@ async function followEngine(
         log.warn(`container ${container.name}: ${own}`);
     }
     const captured = isCapturing ? update() : undefined;
-    certificate = parts.trust.identity.certificate;
+    certificate = host.trust.identity.certificate;
     refused = await offer(
-      parts,
+      host,
       planned.flatMap((each) => (each.container.isReady ? each.instances : [])),
     );
     await captured;
   };
-  parts.captureReport = () => {
-    return {
-      source: config.capture,
-      problem,
-      namespaces: containerStates(planned, capture.states(), refused),
-    };
+  const start = async () => {
+    if (parent.engine === undefined) await once(parent, "engine");
+    parent.on("engine", onEngine);
+    await onEngine();
+    // Calls that have waited for this agent would otherwise find no healthy instance on its own host.
+    await whenChecked(host);
+    isCapturing = true;
+    host.onChange(() => {
+      if (node.policies.documents() !== documents) void update();
+    });
+    setInterval(() => {
+      if (host.trust.identity.certificate !== certificate) void onEngine();
+    }, POLL_MS).unref();
+    await update();
   };
-  if (parent.engine === undefined) await once(parent, "engine");
-  parent.on("engine", onEngine);
-  await onEngine();
-  // Calls that have waited for this agent would otherwise find no healthy instance on its own host.
-  await whenChecked(parts);
-  isCapturing = true;
-  parts.changes.add(() => {
-    if (node.policies.documents() !== documents) void update();
-  });
-  setInterval(() => {
-    if (parts.trust.identity.certificate !== certificate) void onEngine();
-  }, POLL_MS).unref();
-  await update();
+  const states = () => containerStates(planned, capture.states(), refused);
+  return { start, report: () => ({ source: config.capture, problem, namespaces: states() }) };
 }
 
-async function whenChecked({ registrations }: AgentParts): Promise<void> {
+async function whenChecked({ registrations }: PlatformHost): Promise<void> {
   const deadline = performance.now() + FIRST_CHECKS_MS_MAX;
   const isUnchecked = ({ origin, checkStatus }: RegisteredInstance) =>
     origin === "platform" && checkStatus?.checked === undefined;
@@ -153,7 +156,7 @@ async function whenChecked({ registrations }: AgentParts): Promise<void> {
 
 /** Returns why instances are not offered. */
 async function offer(
-  { trust, registrations }: AgentParts,
+  { trust, registrations }: PlatformHost,
   instances: readonly Registration[],
 ): Promise<Map<Registration, string>> {
   const uncertified = new Map<Registration, string>();

@@ -1,4 +1,5 @@
 /** `grapevine agent --kubernetes bridge`: an ordinary agent that certifies nodes and signs what `kubectl` applies. */
+
 import { GrapevineError } from "../../core/errors.ts";
 import { readCertificate } from "../../core/trust/certificate.ts";
 import type { ServiceKey } from "../../core/types.ts";
@@ -6,23 +7,18 @@ import { isLive } from "../../membership/trust/contract.ts";
 import type { Concern } from "../../observe/report.ts";
 import { KubernetesApi } from "../../transport/kubernetes/api.ts";
 import { inCluster } from "../../transport/kubernetes/server.ts";
+import type { Platform, PlatformHost } from "../capture/platform.ts";
 import type { AgentConfig } from "../config/config.ts";
-import { Bridge } from "../kubernetes/bridge/bridge.ts";
-import type { Members } from "../kubernetes/bridge/deleted-nodes.ts";
-import { BridgeIdentity } from "../kubernetes/bridge/identity.ts";
-import type { MeshAccess } from "../kubernetes/bridge/publisher.ts";
-import { readBridgeSettings } from "../kubernetes/bridge/settings.ts";
-import { watchClusterConcerns } from "../kubernetes/cluster-concerns.ts";
 import { gatewayAgents } from "../policies/gateway-agents.ts";
 import type { Log } from "../telemetry/log.ts";
-import type { Agent } from "./agent.ts";
-import type { AgentParts } from "./parts.ts";
-import type { Platform } from "./platform.ts";
+import { Bridge } from "./bridge/bridge.ts";
+import type { Members } from "./bridge/deleted-nodes.ts";
+import { BridgeIdentity } from "./bridge/identity.ts";
+import type { MeshAccess } from "./bridge/publisher.ts";
+import { readBridgeSettings } from "./bridge/settings.ts";
+import { watchClusterConcerns } from "./cluster-concerns.ts";
 
-export async function openKubernetesBridge(
-  config: AgentConfig,
-  log: Log,
-): Promise<Platform<Agent>> {
+export async function openKubernetesBridge(config: AgentConfig, log: Log): Promise<Platform> {
   if (config.trust.kind === "dev" || (config.trust.file ?? config.invite) !== undefined) {
     const message = "a bridge has an identity of its own; remove --dev, --identity and --invite";
     throw new GrapevineError("config_invalid", message);
@@ -36,24 +32,24 @@ export async function openKubernetesBridge(
   const stopped = new AbortController();
   let bridge: Bridge | undefined;
   return {
-    start: async ({ parts, certificates }) => {
+    start: async (host) => {
       bridge = new Bridge({
         ...common,
         identity,
-        loop: certificates.loop,
-        credentials: parts.trust.credentials,
-        address: parts.planes.control.advertised,
-        mesh: meshAccessOf(parts),
-        members: membersOf(parts),
+        loop: host.trustLoop,
+        credentials: host.trust.credentials,
+        address: host.address(),
+        mesh: meshAccessOf(host),
+        members: membersOf(host),
         join: (address) => {
-          const members = [...parts.node.view().members.values()];
+          const members = [...host.node.view().members.values()];
           if (!members.some((each) => each.bind === address && isLive(each)))
-            parts.node.join(address);
+            host.node.join(address);
         },
       });
-      parts.observation.concerns.add(concernsOf(bridge, settings.name));
-      parts.observation.concerns.add(() => bridge?.refusals() ?? []);
-      parts.observation.concerns.add(watchClusterConcerns(api, settings.namespace, stopped.signal));
+      host.addConcerns(concernsOf(bridge, settings.name));
+      host.addConcerns(() => bridge?.refusals() ?? []);
+      host.addConcerns(watchClusterConcerns(api, settings.namespace, stopped.signal));
     },
     notReady: () => bridge?.notReady() ?? ["the bridge is starting"],
     beforeLeave: async () => bridge?.stop(),
@@ -65,9 +61,9 @@ export async function openKubernetesBridge(
   };
 }
 
-function meshAccessOf({ node, policies, events, clock, queries }: AgentParts): MeshAccess {
+function meshAccessOf({ node, policies, events, queries }: PlatformHost): MeshAccess {
   return {
-    clock,
+    clock: queries.clock,
     policies,
     replica: node.policies,
     queries,
@@ -81,7 +77,7 @@ function meshAccessOf({ node, policies, events, clock, queries }: AgentParts): M
   };
 }
 
-function membersOf({ node }: AgentParts): Members {
+function membersOf({ node }: PlatformHost): Members {
   return {
     all: () => node.view().members.values(),
     issuerOf: (id) => {

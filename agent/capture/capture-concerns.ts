@@ -1,6 +1,6 @@
 /** Turns what is wrong with capture into findings of the verdict. */
 import type { Concern } from "../../observe/report.ts";
-import type { CaptureReport, NamespaceState } from "../capture/wanted.ts";
+import type { CaptureReport, NamespaceState } from "./wanted.ts";
 
 /** Calls of a new pod wait for a moment, and an engine restarts. */
 const GRACE_MS = 10_000;

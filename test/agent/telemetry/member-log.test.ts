@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { MemberLog } from "../../../agent/daemon/member-log.ts";
 import { Log } from "../../../agent/telemetry/log.ts";
+import { MemberLog } from "../../../agent/telemetry/member-log.ts";
 import type { Millis, NodeId } from "../../../core/types.ts";
 import { memberView, meshView } from "../views.ts";
 

@@ -5,7 +5,7 @@
 import type { NodeId } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
 import type { MemberEvent } from "../../membership/detector/membership.ts";
-import type { Log } from "../telemetry/log.ts";
+import type { Log } from "./log.ts";
 
 export class MemberLog {
   readonly #log: Log;

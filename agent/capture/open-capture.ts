@@ -1,17 +1,20 @@
-/** Connects Capture to the parts of an agent. */
+/** Connects Capture to an agent. */
+
 import { GrapevineError } from "../../core/errors.ts";
 import { type ParentLink, parentLink } from "../../transport/capture/parent-link.ts";
-import { Bypasses } from "../capture/bypasses.ts";
-import { Capture } from "../capture/capture.ts";
-import type { CapturedHosts } from "../capture/captured-hosts.ts";
-import { NameAddresses } from "../capture/name-addresses.ts";
-import { NamespaceDns } from "../capture/namespace-dns.ts";
 import type { CaptureUpdate } from "../listeners/captured-targets.ts";
+import { Bypasses } from "./bypasses.ts";
+import { Capture } from "./capture.ts";
 import { CaptureConcerns } from "./capture-concerns.ts";
-import type { AgentParts } from "./parts.ts";
+import type { CapturedHosts } from "./captured-hosts.ts";
+import { NameAddresses } from "./name-addresses.ts";
+import { NamespaceDns } from "./namespace-dns.ts";
+import type { PlatformHost } from "./platform.ts";
+import type { CaptureReport } from "./wanted.ts";
 
 interface OpenCaptureOptions {
-  readonly parts: AgentParts;
+  /** Its lasting problems become findings. */
+  readonly report: () => CaptureReport | undefined;
   /** For containers. */
   readonly hosts?: CapturedHosts | undefined;
 }
@@ -27,13 +30,12 @@ export function requireParent(): ParentLink {
   );
 }
 
-/** `captureReport` of the parts lists its namespaces from then on; a platform may replace that with more. */
-export function openCapture({ parts, hosts }: OpenCaptureOptions): Capture {
-  const { config, dataPlane, node } = parts;
+export function openCapture(host: PlatformHost, { report, hosts }: OpenCaptureOptions): Capture {
+  const { config, dataPlane, node } = host;
   const parent = requireParent();
-  const log = parts.log.component("capture");
+  const log = host.log.component("capture");
   const tell = async (update: CaptureUpdate) => {
-    parts.captured.learn(update);
+    host.captured.learn(update);
     dataPlane.update(update);
     await dataPlane.settled();
   };
@@ -42,8 +44,8 @@ export function openCapture({ parts, hosts }: OpenCaptureOptions): Capture {
     tell,
     warn: (text) => log.warn(text),
   });
-  const bypasses = new Bypasses(parts.trust.identity.name);
-  parts.observation.concerns.add(() => {
+  const bypasses = new Bypasses(host.trust.identity.name);
+  host.addConcerns(() => {
     // Names under .mesh have no other answer: their lookups have failed, and the program knows.
     const hasRivals = node.routing.externalHosts.all.length > 0 || Boolean(config.kubernetesNames);
     return hasRivals ? bypasses.current(capture.states(), Date.now()) : [];
@@ -55,7 +57,7 @@ export function openCapture({ parts, hosts }: OpenCaptureOptions): Capture {
     parent,
     drainTimeoutMs: config.drainTimeoutMs,
     openListener: (...port) => dataPlane.listen(...port),
-    refuseForeign: (workload) => parts.trust.refuseForeign(workload),
+    refuseForeign: (workload) => host.trust.refuseForeign(workload),
     tellTargets: (targets) => tell({ kind: "captureTargets", targets }),
     openDns: (path, resolvers, workload) => {
       const namespace = workload?.split("/")[0] ?? config.namespace;
@@ -77,14 +79,15 @@ export function openCapture({ parts, hosts }: OpenCaptureOptions): Capture {
       else log.error({ name }, `cannot capture the calls of ${name}: ${problem}`);
     },
   });
-  const source = config.kubernetes === "node" ? "kubernetes" : config.capture;
-  parts.captureReport = () => ({ source, problem: "", namespaces: capture.states() });
-  reportConcerns(parts);
+  reportConcerns(host, report);
   return capture;
 }
 
-function reportConcerns(parts: AgentParts): void {
-  const concerns = new CaptureConcerns(parts.trust.identity.name);
-  setInterval(() => concerns.update(parts.captureReport(), Date.now()), CONCERNS_MS).unref();
-  parts.observation.concerns.add(() => concerns.lasting(Date.now()));
+function reportConcerns(host: PlatformHost, report: OpenCaptureOptions["report"]): void {
+  const concerns = new CaptureConcerns(host.trust.identity.name);
+  setInterval(() => {
+    const current = report();
+    if (current !== undefined) concerns.update(current, Date.now());
+  }, CONCERNS_MS).unref();
+  host.addConcerns(() => concerns.lasting(Date.now()));
 }

@@ -1,4 +1,5 @@
 /** `grapevine agent --kubernetes node`: it offers the pods of its node, captures their calls and guards their ports. */
+
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,18 +10,17 @@ import { KubernetesApi } from "../../transport/kubernetes/api.ts";
 import { inCluster } from "../../transport/kubernetes/server.ts";
 import type { Capture } from "../capture/capture.ts";
 import { startHeartbeat } from "../capture/heartbeat.ts";
-import type { NamespaceState } from "../capture/wanted.ts";
+import { openCapture } from "../capture/open-capture.ts";
+import type { Platform, PlatformHost } from "../capture/platform.ts";
+import type { CaptureReport, NamespaceState } from "../capture/wanted.ts";
 import type { AgentConfig } from "../config/config.ts";
-import { enrolNode, NodeRights } from "../kubernetes/enrolment.ts";
-import { ClusterObjects } from "../kubernetes/node/cluster-objects.ts";
-import { NodeAgent } from "../kubernetes/node/node-agent.ts";
-import { NodeFiles } from "../kubernetes/node/node-files.ts";
-import { Removal } from "../kubernetes/node/removal.ts";
-import { configOfSlot, type Slot, takeSlot } from "../kubernetes/node/slots.ts";
 import type { Log } from "../telemetry/log.ts";
-import type { Agent } from "./agent.ts";
-import { openCapture } from "./open-capture.ts";
-import type { Platform } from "./platform.ts";
+import { enrolNode, NodeRights } from "./enrolment.ts";
+import { ClusterObjects } from "./node/cluster-objects.ts";
+import { NodeAgent } from "./node/node-agent.ts";
+import { NodeFiles } from "./node/node-files.ts";
+import { Removal } from "./node/removal.ts";
+import { configOfSlot, type Slot, takeSlot } from "./node/slots.ts";
 
 /** Where the chart mounts them. */
 const NAMESPACES_FOLDER = "/host/netns";
@@ -41,7 +41,7 @@ interface Setting {
   readonly namespace: string;
 }
 
-export async function openKubernetesNode(given: AgentConfig, log: Log): Promise<Platform<Agent>> {
+export async function openKubernetesNode(given: AgentConfig, log: Log): Promise<Platform> {
   const api = new KubernetesApi(inCluster(process.env));
   const { NODE_NAME: node, POD_NAMESPACE: namespace } = process.env;
   if (!node || !namespace || !existsSync(NAMESPACES_FOLDER)) {
@@ -79,7 +79,7 @@ function asUncaptured({ rule, subject: name, reason: problem }: Concern): Namesp
   return rule === "uncaptured" ? [{ path: "", name, workload: "", state: "failed", problem }] : [];
 }
 
-class KubernetesNode implements Platform<Agent> {
+class KubernetesNode implements Platform {
   readonly config: AgentConfig;
   readonly #setting: Setting;
   readonly #objects: ClusterObjects;
@@ -106,18 +106,17 @@ class KubernetesNode implements Platform<Agent> {
     });
   }
 
-  async start(agent: Agent): Promise<void> {
+  async start(host: PlatformHost): Promise<void> {
     const { slot, cluster, files } = this.#setting;
-    const { parts } = agent;
-    const log = parts.log.component("kubernetes");
+    const log = host.log.component("kubernetes");
     // An agent that does not know the mesh would fail calls that its predecessor can serve.
-    while (!(await agent.whenJoined()) && !this.#isEnding && (await slot.hasNeighbour())) {
+    while (!(await host.whenJoined()) && !this.#isEnding && (await slot.hasNeighbour())) {
       log.warn("waiting to join the mesh before taking over from the node's other agent");
     }
     if (this.#isEnding) return;
-    const capture = openCapture(agent);
+    const capture = openCapture(host, { report: () => this.captureReport() });
     const onChange = () => node.update();
-    const rights = new NodeRights(agent.certificates.loop, parts.trust.credentials, {
+    const rights = new NodeRights(host.trustLoop, host.trust.credentials, {
       cluster,
       tokenFile: TOKEN_FILE,
       onChange,
@@ -130,26 +129,29 @@ class KubernetesNode implements Platform<Agent> {
       bootId: readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim(),
       capture,
       rights,
-      view: () => parts.node.view(),
-      policies: () => parts.node.policies.enforced(),
+      view: () => host.node.view(),
+      policies: () => host.node.policies.enforced(),
       setNetwork: (state) => {
-        parts.node.setNetwork(state);
-        parts.dataPlane.update({ kind: "network", state });
-        return parts.dataPlane.settled();
+        host.node.setNetwork(state);
+        host.dataPlane.update({ kind: "network", state });
+        return host.dataPlane.settled();
       },
-      offer: (instances) => parts.registrations.offer(instances),
+      offer: (instances) => host.registrations.offer(instances),
       onError: (err) => log.error({ err }, "cannot bring the node's pods into the mesh"),
     });
     this.#running = { node, capture, rights };
     // The watches of the other kinds report the same problems.
     rights.followNode(this.#setting.api, this.#setting.node, (why) => log.debug(why));
-    parts.changes.add(node.updateSoon);
-    parts.observation.concerns.add(() => node.concerns());
-    parts.captureReport = () => {
-      const namespaces = [...capture.states(), ...node.concerns().flatMap(asUncaptured)];
-      return { source: "kubernetes", problem: "", namespaces };
-    };
-    this.#publishReadiness(agent);
+    host.onChange(node.updateSoon);
+    host.addConcerns(() => node.concerns());
+    this.#publishReadiness(host);
+  }
+
+  captureReport(): CaptureReport | undefined {
+    if (this.#running === undefined) return undefined;
+    const { node, capture } = this.#running;
+    const namespaces = [...capture.states(), ...node.concerns().flatMap(asUncaptured)];
+    return { source: "kubernetes", problem: "", namespaces };
   }
 
   notReady(): readonly string[] {
@@ -195,11 +197,11 @@ class KubernetesNode implements Platform<Agent> {
     slot.release();
   }
 
-  #publishReadiness(agent: Agent): void {
+  #publishReadiness(host: PlatformHost): void {
     const file = readyFileOf(this.config);
     let wasReady = false;
     this.#readyCheck = setInterval(() => {
-      const { ready } = agent.readiness();
+      const ready = host.isReady();
       if (ready === wasReady) return;
       if (ready) writeFileSync(file, "");
       else rmSync(file, { force: true });

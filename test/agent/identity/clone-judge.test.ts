@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { CloneJudge } from "../../../agent/daemon/clone-judge.ts";
+import { CloneJudge } from "../../../agent/identity/clone-judge.ts";
 
 it.each<[string, [number, number?][], boolean[]]>([
   ["a young copy stops", [[5_000, 100]], [true]],
