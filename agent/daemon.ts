@@ -93,7 +93,8 @@ function listenToSignals(agent: Agent, log: Log): void {
     );
   };
   const reopenLog = () => {
-    const { observation, config } = agent.parts;
+    const { observation, liveConfig } = agent.parts;
+    const config = liveConfig.current;
     try {
       observation.accessLog.open(config.accessLog);
       if (config.accessLog !== undefined) log.root.info("SIGUSR1: reopened the access log");

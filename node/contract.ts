@@ -115,6 +115,8 @@ export interface NodeSettings {
   readonly namespace?: string;
   /** How long a connection may outlive its instance, name or route. Default DRAIN_TIMEOUT_MS. */
   readonly drainTimeoutMs?: number;
+  /** Hides the keys of requests and actors in records. By default, all keys look alike. */
+  readonly hashKey?: (key: string) => string;
   /** Share of new traces that are marked as sampled, from 0 to 1. Default 1. */
   readonly sampledShare?: number;
   /** By default, the trace fields that a client has sent are passed on unchanged. */

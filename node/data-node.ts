@@ -70,6 +70,7 @@ export type DataNodeSettings = Pick<
   | "certificate"
   | "egress"
   | "namespace"
+  | "hashKey"
   | "sampledShare"
   | "propagation"
   | "drainTimeoutMs"
@@ -133,6 +134,7 @@ export class DataNode<Instance extends LocalInstance> {
       view: options.view,
       routing: () => this.#routing,
       namespace,
+      hashKey: settings.hashKey,
     });
     this.network = new NetworkPolicies(options.view, () => this.#routing);
     this.access = new AccessControl(

@@ -36,6 +36,8 @@ interface Sources {
   readonly config: AgentConfig;
   readonly isDev: boolean;
   readonly logger: Logger;
+  /** Receives the result of dialling a seed name, as if it were an address. */
+  readonly onNameDialed: (name: string, failure: CloseReason | undefined) => void;
   readonly planes: {
     readonly control: RunningControlTransport;
     readonly links: { readonly address: string };
@@ -53,8 +55,6 @@ export class Addressing {
   readonly #open: Partial<Record<keyof Advertised, HostPort>> = {};
   /** Set while the node is running. */
   #node: Addressed | undefined;
-  /** Receives the result of dialling a seed name, as if it were an address. */
-  onNameDialed: (name: string, failure: CloseReason | undefined) => void = () => {};
 
   constructor(parts: Sources) {
     const { config, planes } = parts;
@@ -89,7 +89,7 @@ export class Addressing {
         join: (address) => this.#node?.join(address),
         removeSeed: (address) => this.#node?.removeSeed(address),
       },
-      onOutcome: (name, failure) => this.onNameDialed(name, failure),
+      onOutcome: parts.onNameDialed,
     });
   }
 

@@ -14,15 +14,31 @@ import { exchangeOf, proverOf } from "../identity/enrol.ts";
 import { findOlderAgents } from "../identity/revocation-effects.ts";
 import { findFixedChange } from "../identity/trust.ts";
 import { trustData } from "../threads/thread-trust.ts";
-import type { AgentParts } from "./parts.ts";
+import type { Parts } from "./parts.ts";
+
+type Affected = Parts<
+  | "config"
+  | "liveConfig"
+  | "log"
+  | "events"
+  | "audit"
+  | "clock"
+  | "trust"
+  | "expiry"
+  | "planes"
+  | "dataPlane"
+  | "node"
+  | "gateways"
+>;
 
 export interface Certificates {
   readonly loop: TrustLoop;
   readonly administration: IdentityAdministration;
+  readonly condition: () => TrustCondition;
 }
 
 /** Call it before the node boots. */
-export function openCertificates(parts: AgentParts, isInformed: () => boolean): Certificates {
+export function openCertificates(parts: Affected, isInformed: () => boolean): Certificates {
   const { trust, planes, node, clock, events } = parts;
   const { credentials, stored, identity } = trust;
   const forgers = new Forgers(() => KeyVerifier.failures);
@@ -41,7 +57,7 @@ export function openCertificates(parts: AgentParts, isInformed: () => boolean): 
     exchange: exchangeOf(identity.privateKey.raw),
     meshName: trust.mesh,
     prover: stored && proverOf(stored),
-    seeds: () => [...(stored?.seeds ?? []), ...parts.config.join],
+    seeds: () => [...(stored?.seeds ?? []), ...parts.liveConfig.current.join],
     held: stored?.files.readHeld() ?? [],
     enrolments: stored?.enrolments ?? [],
     saveHeld: saving((held) => stored?.files.writeHeld(held)),
@@ -66,13 +82,13 @@ export function openCertificates(parts: AgentParts, isInformed: () => boolean): 
   });
   node.control.setTrust(noticeOf(credentials));
   planes.control.intercept((listener) => loop.intercept(listener));
-  parts.watch.trustCondition = () => ({
+  const condition = () => ({
     ...trustCondition(loop, forgers, clock.now()),
     olderAgents: findOlderAgents(mesh, credentials, clock.wall()).slice(0, OLDER_AGENTS_MAX),
   });
   const policies = () => node.policies.store.objects();
   const sources = { loop, credentials, mesh, signer, policies, isDevelopment: identity.dev };
-  return { loop, administration: new IdentityAdministration(sources) };
+  return { loop, condition, administration: new IdentityAdministration(sources) };
 }
 
 function trustCondition(loop: TrustLoop, forgers: Forgers, now: Millis): TrustCondition {
@@ -84,10 +100,7 @@ function trustCondition(loop: TrustLoop, forgers: Forgers, now: Millis): TrustCo
 }
 
 /** Connections stay open: peers receive a new certificate through them. */
-export function applyCredentials(
-  parts: AgentParts,
-  what: "certificate" | "issuer" | "roots",
-): void {
+export function applyCredentials(parts: Affected, what: "certificate" | "issuer" | "roots"): void {
   const { trust, planes, node, expiry, log, dataPlane, gateways, events, audit } = parts;
   const { identity, credentials } = trust;
   const { certificate, roots } = identity;
@@ -123,7 +136,7 @@ function auditDetailsOf(certificate: Certificate): AuditDetails {
   return { name, id, serial, notAfter: formatUtc(notAfter), ...Object.fromEntries(rights) };
 }
 
-function objectTo(certificate: Certificate, { trust, config }: AgentParts): string | undefined {
+function objectTo(certificate: Certificate, { trust, config }: Affected): string | undefined {
   const what = findFixedChange(certificate, trust.identity);
   if (what !== "") return `its new certificate has another ${what}; restart the agent`;
   const { zone } = certificate;

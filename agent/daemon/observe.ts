@@ -20,18 +20,34 @@ import type { Log } from "../telemetry/log.ts";
 import { MemberLog } from "../telemetry/member-log.ts";
 import { createRequestMetrics } from "../telemetry/request-metrics.ts";
 import { instanceSubject, type Publish, ViewEvents } from "../telemetry/view-events.ts";
-import { DialLog } from "./dial-log.ts";
 import { auditEvents } from "./oversight.ts";
-import type { AgentParts, EarlyParts, ServicePorts } from "./parts.ts";
+import type { AgentParts, Parts } from "./parts.ts";
 import { enforceRevocations } from "./revocations.ts";
 
-type LateParts = ServicePorts & Pick<AgentParts, "journal" | "auditor">;
+export type NodeObservers = Parts<
+  | "config"
+  | "log"
+  | "events"
+  | "audit"
+  | "registry"
+  | "records"
+  | "observation"
+  | "state"
+  | "meshCache"
+  | "trust"
+  | "isRevoked"
+  | "planes"
+  | "changes"
+  | "opened"
+  | "failure"
+>;
+export type NodeUsers = Parts<"forwards" | "names" | "gateways" | "journal" | "auditor">;
 
-/** `ports` are opened after the node was created. */
+/** `users` are created after the node. */
 export function observeNode(
-  parts: EarlyParts,
+  parts: NodeObservers,
   epoch: number,
-  ports: () => LateParts,
+  users: () => NodeUsers,
 ): NodeListener {
   const { log, events, registry, meshCache } = parts;
   const { roster } = parts.observation;
@@ -40,9 +56,7 @@ export function observeNode(
   const membership = log.component("membership");
   const members = new MemberLog(log);
   const viewEvents = createViewEvents(parts, members);
-  const { addressing } = parts.planes;
-  const onDialed = observeDials(parts);
-  addressing.onNameDialed = onDialed;
+  const { addressing, onDialed } = parts.planes;
   const clones = new CloneJudge(epoch);
   const onDuplicate = (rivalEpoch?: number) => {
     if (clones.mustStop(process.uptime() * 1_000, rivalEpoch)) stopAsClone(parts);
@@ -54,7 +68,7 @@ export function observeNode(
       meshCache.onView(view, Date.now());
       roster.onView(view, former, Date.now());
       for (const onChange of parts.changes) onChange();
-      for (const follower of [ports().forwards, ports().names]) {
+      for (const follower of [users().forwards, users().names]) {
         follower
           .onView(view)
           .catch((error: unknown) => log.root.warn({ error }, "cannot replace a listener"));
@@ -65,13 +79,13 @@ export function observeNode(
       if (!isSilence || !viewEvents.isDismissed(event.peer)) members.onEvent(event);
       if (event.kind === "duplicate_identity") onDuplicate(event.epoch);
       if (event.kind === "joined") addressing.onMemberJoined();
-      if (event.kind === "dead" || event.kind === "left") ports().auditor.onGone(event.peer);
+      if (event.kind === "dead" || event.kind === "left") users().auditor.onGone(event.peer);
       if (event.kind === "forgotten") meshCache.forget(event.peer);
     },
     onLinkEvent: (event) => observeLink(event, members.nameOf(event.peer), events, log),
     onDocument: (owner, message, part) => meshCache.keepStatement(owner, message, part),
     onObsolete: (message) => meshCache.discard(message),
-    ...observePolicies(parts, access, ports),
+    ...observePolicies(parts, access, users),
     onRevocations: () => {
       enforceRevocations(parts);
       viewEvents.onRevocations();
@@ -86,7 +100,7 @@ export function observeNode(
       onDialed(address, failure);
       addressing.onDialed(address, failure);
     },
-    onRecord: afterTurn(recordReader(parts, ports)),
+    onRecord: afterTurn(recordReader(parts, users)),
     onForeignClaim: (peer, workload) =>
       access.onForeignClaim(members.nameOf(peer) ?? peer, workload),
     onBreaker: (instance, state) => events.publish(`breaker.${state}`, instanceSubject(instance)),
@@ -99,43 +113,29 @@ export function observeNode(
 }
 
 function observePolicies(
-  { state, changes }: EarlyParts,
+  { state, changes }: NodeObservers,
   access: AccessObserver,
-  late: () => LateParts,
+  users: () => NodeUsers,
 ): Pick<NodeListener, "onPolicies" | "onPolicy" | "onAccess"> {
   return {
     onPolicies: () => {
-      void late().gateways.update();
+      void users().gateways.update();
       for (const onChange of changes) onChange();
-      late().journal.onPolicies();
-      late().auditor.usage.settle();
+      users().journal.onPolicies();
+      users().auditor.usage.settle();
     },
     onPolicy: (hash, message) => {
       state.keepPolicy(hash, message);
-      if (message !== undefined) late().journal.onPolicy(hash);
+      if (message !== undefined) users().journal.onPolicy(hash);
     },
     onAccess: (report) => {
       access.onVerdict(report);
-      late().auditor.onVerdict(report);
+      users().auditor.onVerdict(report);
     },
   };
 }
 
-function observeDials({ log, dials, refusals, clock }: EarlyParts): NodeListener["onDialed"] {
-  const dialLog = new DialLog(log.component("membership"));
-  return (address, failure) => {
-    refusals.onDialed(address, failure, clock.now());
-    if (failure === undefined) {
-      dials.onConnected(address);
-      dialLog.onConnected(address);
-    } else {
-      dials.onFailed(address, failure);
-      dialLog.onFailed(address, failure);
-    }
-  };
-}
-
-function createViewEvents(parts: EarlyParts, members: MemberLog): ViewEvents {
+function createViewEvents(parts: NodeObservers, members: MemberLog): ViewEvents {
   const { events, meshCache, opened, isRevoked } = parts;
   let isStarting = true;
   void opened.promise.then(() => {
@@ -155,8 +155,8 @@ function createViewEvents(parts: EarlyParts, members: MemberLog): ViewEvents {
 
 /** Passes each decision record on to history, metrics and logs, and releases it unless one of them keeps it. */
 function recordReader(
-  { log, records, registry, observation }: EarlyParts,
-  late: () => LateParts,
+  { log, records, registry, observation }: NodeObservers,
+  users: () => NodeUsers,
 ): (record: DecisionRecord) => void {
   const { traffic, exporter } = observation;
   const notable = new NotableRequests();
@@ -170,7 +170,7 @@ function recordReader(
     recorded.isNotable = notable.isNotable(record);
     // First, because it usually knows who has sent the request.
     traffic.onRecord(recorded);
-    late().auditor.usage.onRecord(record);
+    users().auditor.usage.onRecord(record);
     const isCopied = records.add(recorded);
     // Actor calls are only sampled, so their counts would be misleading.
     if (record.kind !== "actor") metrics.onRecord(record);

@@ -27,10 +27,11 @@ import type { EventBus } from "../telemetry/events.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { MetricsRegistry } from "../telemetry/metrics.ts";
 import { VERSION } from "../version.ts";
-import type { AgentParts, EarlyParts } from "./parts.ts";
+import type { AgentParts, Parts } from "./parts.ts";
 import { isRevoked } from "./revocations.ts";
 
 type Node = MeshNode<LocalInstance>;
+type InventoryParts = Parts<"liveConfig" | "trust" | "clock" | "isRevoked">;
 
 export function openAuditLog(
   dataDir: string,
@@ -62,7 +63,11 @@ export function auditEvents(events: EventBus, { record }: AuditLog): void {
   });
 }
 
-export function openAuditor(parts: EarlyParts, node: Node, queries: Queries): Auditor {
+export function openAuditor(
+  parts: Parts<"audit" | "config" | "trust" | "log">,
+  node: Node,
+  queries: Queries,
+): Auditor {
   const { audit, config, trust, log } = parts;
   return new Auditor({
     log: audit,
@@ -81,10 +86,10 @@ export function openAuditor(parts: EarlyParts, node: Node, queries: Queries): Au
 }
 
 /** The findings for the requirements in the agent's configuration. */
-export function watchRequirements(parts: EarlyParts, node: Node): WatchSources["violations"] {
+export function watchRequirements(parts: InventoryParts, node: Node): WatchSources["violations"] {
   const violations = new Violations();
   return (egress) => {
-    const { requirements } = parts.config;
+    const { requirements } = parts.liveConfig.current;
     if (requirements.length === 0) return [];
     const results = checkMesh(requirements, inventoryOf(parts, node, egress));
     return violations.findingsOf(results, parts.clock.wall());
@@ -119,7 +124,7 @@ export function auditSourcesOf(parts: AgentParts) {
 }
 
 function inventoryOf(
-  parts: EarlyParts,
+  parts: InventoryParts,
   node: Node,
   egress: ReadonlyMap<string, string>,
 ): Inventory {
@@ -132,7 +137,9 @@ function inventoryOf(
       isUp: member.state !== "dead",
       isRevoked: parts.isRevoked(member.id),
       certificate: readKeptCertificate(node.directory.get(member.id)?.certificate),
-      egress: member.self ? parts.config.egress : (egress.get(nameOfMember(member)) ?? ""),
+      egress: member.self
+        ? parts.liveConfig.current.egress
+        : (egress.get(nameOfMember(member)) ?? ""),
     }));
   return {
     view,

@@ -4,6 +4,7 @@
  */
 
 import type { Logger } from "pino";
+import type { NodeListener } from "../../node/contract.ts";
 import {
   formatHostPort,
   isBoundTo,
@@ -11,6 +12,7 @@ import {
   parseHostPort,
   reachableHost,
 } from "../../transport/addresses.ts";
+import { SystemClock } from "../../transport/clock.ts";
 import type { ControlEvent, RunningControlTransport } from "../../transport/control/contract.ts";
 import { createControlTransport } from "../../transport/control/control-transport.ts";
 import type { RunningLinkTransport } from "../../transport/link/link-transport.ts";
@@ -25,6 +27,9 @@ import { DataThreads } from "../threads/data-threads.ts";
 import { MainThreadPlane } from "../threads/main-thread-plane.ts";
 import { countThreads, thisHost } from "../threads/thread-count.ts";
 import { Addressing } from "./addressing.ts";
+import { DialLog } from "./dial-log.ts";
+import { JoinAttempts } from "./join-attempts.ts";
+import { Refusals } from "./readiness.ts";
 
 export interface Planes {
   readonly control: RunningControlTransport;
@@ -32,6 +37,10 @@ export interface Planes {
   /** HOST:PORT of the link port, as first announced to other members. */
   readonly linkAdvertised: string;
   readonly addressing: Addressing;
+  readonly dials: JoinAttempts;
+  readonly refusals: Refusals;
+  /** Takes the result of dialling an address or a seed name. */
+  readonly onDialed: NodeListener["onDialed"];
 }
 
 /** Rejects with `address_in_use` or `config_invalid`. */
@@ -81,14 +90,37 @@ export async function openPlanes(
     const linkAdvertised = config.linkAdvertise ?? reachable(links.value.address, control.value);
     const planes = { control: control.value, links: links.value, linkAdvertised };
     const logger = log.component("membership");
-    return {
-      ...planes,
-      addressing: new Addressing({ config, isDev: identity.dev, logger, planes }),
+    const dialling = followDials(logger);
+    const sources = {
+      config,
+      isDev: identity.dev,
+      logger,
+      planes,
+      onNameDialed: dialling.onDialed,
     };
+    return { ...planes, ...dialling, addressing: new Addressing(sources) };
   }
   if (control.status === "fulfilled") await control.value.stop();
   if (links.status === "fulfilled") await links.value.close();
   throw control.status === "rejected" ? control.reason : (links as PromiseRejectedResult).reason;
+}
+
+function followDials(logger: Logger): Pick<Planes, "dials" | "refusals" | "onDialed"> {
+  const clock = new SystemClock();
+  const dials = new JoinAttempts();
+  const refusals = new Refusals();
+  const dialLog = new DialLog(logger);
+  const onDialed: Planes["onDialed"] = (address, failure) => {
+    refusals.onDialed(address, failure, clock.now());
+    if (failure === undefined) {
+      dials.onConnected(address);
+      dialLog.onConnected(address);
+    } else {
+      dials.onFailed(address, failure);
+      dialLog.onFailed(address, failure);
+    }
+  };
+  return { dials, refusals, onDialed };
 }
 
 /** If the control plane advertises an address of this host, that is the best guess for links, too. */

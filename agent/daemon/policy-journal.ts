@@ -11,23 +11,25 @@ import { changeBy, PolicyHistory, type Succession } from "../policies/history.ts
 import { signatureOf, signerOf } from "../policies/signature.ts";
 import { titleOf } from "../policies/submitted.ts";
 import type { Queries } from "../queries/queries.ts";
-import type { EarlyParts } from "./parts.ts";
+import type { Parts } from "./parts.ts";
 import { isRevoked } from "./revocations.ts";
 
 /** Earlier changes cannot explain trouble that the history of traffic still shows. */
 const RECENT_MS = 11 * 60_000;
 const CATCH_UP_MS = 60_000;
 
+type Sources = Parts<"config" | "log" | "events" | "audit" | "trust" | "clock">;
+
 export class PolicyJournal {
   readonly history: PolicyHistory;
   readonly versions: PolicyVersions;
   readonly recent = new RecentChanges();
-  readonly #parts: EarlyParts;
+  readonly #parts: Sources;
   readonly #node: MeshNode<LocalInstance>;
   readonly #folder: FileFolder;
   readonly #startedAt: number;
 
-  constructor(parts: EarlyParts, node: MeshNode<LocalInstance>, queries: Queries) {
+  constructor(parts: Sources, node: MeshNode<LocalInstance>, queries: Queries) {
     const { config, log, trust, clock } = parts;
     this.#parts = parts;
     this.#node = node;

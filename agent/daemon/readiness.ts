@@ -28,10 +28,10 @@ export class Refusals {
   }
 }
 
-type Watched = Pick<AgentParts, "node" | "expiry" | "state" | "refusals" | "planes" | "clock">;
+type Watched = Pick<AgentParts, "node" | "expiry" | "state" | "planes" | "clock">;
 
 export function readinessOf(parts: Watched, isStarted: boolean): Readiness {
-  const { node, expiry, state, refusals, planes, clock } = parts;
+  const { node, expiry, state, planes, clock } = parts;
   const isConnected = planes.control.snapshot().connections.length > 0;
   const fault = state.fault();
   const reasons = [
@@ -42,7 +42,7 @@ export function readinessOf(parts: Watched, isStarted: boolean): Readiness {
     fault === undefined ? undefined : `cannot write to the data directory: ${fault}`,
     // A single misconfigured peer must not make an agent unready that works with the others, and a peer
     // that refuses an expired certificate adds nothing to the line above.
-    isConnected || expiry.isOver ? undefined : refusals.newest(clock.now()),
+    isConnected || expiry.isOver ? undefined : planes.refusals.newest(clock.now()),
   ].filter((reason) => reason !== undefined);
   return { ready: reasons.length === 0, reasons };
 }

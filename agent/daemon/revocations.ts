@@ -11,7 +11,7 @@ import {
 } from "../identity/revocation-effects.ts";
 import type { Trust } from "../identity/trust.ts";
 import { Retry } from "../retry.ts";
-import type { AgentParts, EarlyParts } from "./parts.ts";
+import type { AgentParts, Parts } from "./parts.ts";
 
 /** Rejects with `forbidden` or `storage_failed`. */
 export async function revoke(parts: AgentParts, bytes: Uint8Array): Promise<RevocationEffect> {
@@ -39,7 +39,9 @@ export async function revoke(parts: AgentParts, bytes: Uint8Array): Promise<Revo
 }
 
 /** Closes the connections of revoked members, and stores the lists for the next start. */
-export function enforceRevocations(parts: EarlyParts): void {
+export function enforceRevocations(
+  parts: Parts<"trust" | "planes" | "log" | "events" | "state">,
+): void {
   const { trust, planes, log, events } = parts;
   planes.control.recheck();
   planes.links.recheck();
@@ -59,6 +61,6 @@ export function isRevoked(bytes: Uint8Array | undefined, trust: Trust, wallMs: n
   return isRevokedAt(certificate, trust.revocations, wallMs, trust.identity.roots);
 }
 
-function keep({ state, trust }: EarlyParts): Promise<void> {
+function keep({ state, trust }: Parts<"state" | "trust">): Promise<void> {
   return state.putRevocations(trust.revocations.all().map(({ message }) => message));
 }

@@ -63,7 +63,7 @@ export function routesOf(agent: Agent): Route[] {
       drainTimeoutMs: config.drainTimeoutMs,
     }),
     ...workloadRoutes(parts.workloads, () => agent.addresses().proxy),
-    ...identityRoutes(agent.certificates.administration, (list) => revoke(parts, list)),
+    ...identityRoutes(parts.certificates.administration, (list) => revoke(parts, list)),
     ...policyRoutes({
       policies: parts.policies,
       versions: parts.journal.versions,
@@ -79,8 +79,8 @@ export function routesOf(agent: Agent): Route[] {
   ];
 }
 
-async function dial({ dials, planes }: AgentParts, address: string): Promise<void> {
-  const answered = dials.answer(address);
+async function dial({ planes }: AgentParts, address: string): Promise<void> {
+  const answered = planes.dials.answer(address);
   planes.addressing.join(address);
   await answered;
 }
@@ -109,7 +109,7 @@ function status(agent: Agent): NodeStatus {
     zone: self?.zone ?? "",
     region: self?.region ?? "",
     certificateExpiresAt: expiry.end,
-    trust: agent.certificates.administration.status(),
+    trust: agent.parts.certificates.administration.status(),
     maintenance: maintenance.list(),
     links: data().links,
     addresses: agent.addresses(),

@@ -12,6 +12,7 @@ import {
   FAILED_CHECKS_MAX,
   type FailedCheck,
   type ReportedEvent,
+  type TrustCondition,
 } from "../../observe/report.ts";
 import { FAULT_KIND } from "../../policies/documents/injected-faults.ts";
 import type { Auditor } from "../audit/auditor.ts";
@@ -24,7 +25,6 @@ import { type ConditionSources, ownCondition } from "../observe/own-condition.ts
 import { policiesInForce } from "../observe/policies.ts";
 import { ProfileSearch } from "../observe/profile-search.ts";
 import { RequestSearch } from "../observe/request-search.ts";
-import { TraceSpread } from "../observe/trace-spread.ts";
 import { certificateFindings } from "../policies/certificate-ends.ts";
 import { gatewayAgents } from "../policies/gateway-agents.ts";
 import { titleOf } from "../policies/submitted.ts";
@@ -33,7 +33,7 @@ import type { RegisteredInstance } from "../registrations/row.ts";
 import { descriptorReader } from "../telemetry/descriptors.ts";
 import type { EventBus } from "../telemetry/events.ts";
 import { openAuditor, watchRequirements } from "./oversight.ts";
-import type { EarlyParts } from "./parts.ts";
+import type { Parts } from "./parts.ts";
 import { PolicyJournal } from "./policy-journal.ts";
 import { readinessOf } from "./readiness.ts";
 
@@ -47,14 +47,31 @@ export interface Watching {
   readonly actorHosts: ActorHosts;
 }
 
-export function openWatch(
-  parts: EarlyParts,
-  node: MeshNode<LocalInstance>,
-  gateways: Gateways,
-): Watching {
-  const { clock, events, observation, records, data, queries } = parts;
+type Watched = Parts<
+  | "config"
+  | "liveConfig"
+  | "log"
+  | "events"
+  | "audit"
+  | "registry"
+  | "records"
+  | "observation"
+  | "queries"
+  | "clock"
+  | "state"
+  | "trust"
+  | "isRevoked"
+  | "expiry"
+  | "planes"
+  | "data"
+  | "registrations"
+  | "node"
+  | "gateways"
+>;
+
+export function openWatch(parts: Watched, trustCondition: () => TrustCondition): Watching {
+  const { clock, events, observation, records, data, queries, node, gateways } = parts;
   const { history, roster, delays, served } = observation;
-  observation.traffic.takeUnrecorded = () => node.actors.router.tally.take();
   const actorHosts = new ActorHosts(node.actors, clock, parts.registry);
   const sources = {
     node,
@@ -64,7 +81,7 @@ export function openWatch(
     delays,
     actorHosts: () => actorHosts.conditions(),
     descriptors: descriptorReader(),
-    reasons: () => readinessOf({ ...parts, node }, true).reasons,
+    reasons: () => readinessOf(parts, true).reasons,
     unreached: () => parts.planes.addressing.unreached(),
   };
   const certificateOf = (member: NodeId) =>
@@ -78,10 +95,6 @@ export function openWatch(
     mayObserve: (member, record) => node.privacy.mayObserve(member, record),
   });
   queries.handle(GATEWAYS_QUESTION, () => gateways.report().then(encode));
-  const { exporter } = observation;
-  if (exporter !== undefined) {
-    observation.spread = new TraceSpread(queries, records, (recorded) => exporter.add(recorded));
-  }
   const callers = new CallerSearch(queries, (namespace) => node.access.seen.of(namespace));
   const journal = new PolicyJournal(parts, node, queries);
   const auditor = openAuditor(parts, node, queries);
@@ -92,7 +105,7 @@ export function openWatch(
     queries,
     history,
     roster,
-    condition: () => conditionOf(sources, parts),
+    condition: () => ({ ...conditionOf(sources, parts), trust: trustCondition() }),
     violations: (egress) => [...unmet(egress), ...gatewayFindings()],
     eventsAfter: (seq) => reportedAfter(events, seq),
     validityOf: certificateOf,
@@ -107,7 +120,7 @@ export function openWatch(
 }
 
 function watchGateways(
-  { observation, clock }: EarlyParts,
+  { observation, clock }: Watched,
   node: MeshNode<LocalInstance>,
   gateways: Gateways,
 ): () => readonly Finding[] {
@@ -135,11 +148,11 @@ function drillsOf({ faults, policies }: MeshNode<LocalInstance>) {
   });
 }
 
-function conditionOf(sources: ConditionSources, parts: EarlyParts): Condition {
-  const { config, observation, registrations } = parts;
+function conditionOf(sources: ConditionSources, parts: Watched): Condition {
+  const { liveConfig, observation, registrations } = parts;
   const concerns = observation.currentConcerns();
   const failedChecks = failedChecksOf(registrations.list());
-  return { ...ownCondition(sources), egress: config.egress, concerns, failedChecks };
+  return { ...ownCondition(sources), egress: liveConfig.current.egress, concerns, failedChecks };
 }
 
 /** Only the status leaves the host: the output of other checks may be confidential. */

@@ -17,7 +17,6 @@ import {
   type ReportedEvent,
   type ReportSource,
   readReportQuestion,
-  type TrustCondition,
 } from "../../observe/report.ts";
 import type { Roster } from "../../observe/roster.ts";
 import { Standings } from "../../observe/standing.ts";
@@ -54,8 +53,6 @@ export interface WatchSources {
 }
 
 export class MeshWatch {
-  /** Set by what renews certificates, which is created later. */
-  trustCondition: (() => TrustCondition) | undefined;
   readonly #sources: WatchSources;
   readonly #reportSource: ReportSource;
   #merged = new Merged();
@@ -86,7 +83,8 @@ export class MeshWatch {
     sources.queries.handle("report", (fields) => {
       const question = readReportQuestion(fields);
       return (
-        question && encodeReport(composeReport(question, this.#condition(), this.#reportSource))
+        question &&
+        encodeReport(composeReport(question, this.#sources.condition(), this.#reportSource))
       );
     });
   }
@@ -118,11 +116,6 @@ export class MeshWatch {
   stop(): void {
     this.#timer?.cancel();
     this.#interestUntil = 0;
-  }
-
-  #condition(): Condition {
-    const trust = this.trustCondition?.();
-    return { ...this.#sources.condition(), ...(trust && { trust }) };
   }
 
   #answer(merged: Merged, at: number | undefined): Answers {
@@ -255,7 +248,7 @@ export class MeshWatch {
     while (hasMoreFlows) {
       const question = part.question();
       const known = from === 0 ? question : { ...question, next: from };
-      const report = composeReport(known, this.#condition(), this.#reportSource, bytesMax);
+      const report = composeReport(known, this.#sources.condition(), this.#reportSource, bytesMax);
       merged.add(part, this.#withOpenDoubts(report), clock.wall(), 0);
       hasMoreFlows = report.hasMoreFlows;
     }

@@ -1,13 +1,14 @@
 /** This agent's record of its own traffic and of the mesh. */
 
 import { HTTP_CALL_LISTENER } from "../../core/record.ts";
-import type { Recorded } from "../../core/records.ts";
+import type { Recorded, Records } from "../../core/records.ts";
 import type { MeshView } from "../../core/view.ts";
 import { History } from "../../observe/history.ts";
 import { CONCERNS_MAX, type Concern } from "../../observe/report.ts";
 import { Roster } from "../../observe/roster.ts";
 import type { SystemClock } from "../../transport/clock.ts";
 import type { AgentConfig } from "../config/config.ts";
+import type { Queries } from "../queries/queries.ts";
 import { AccessLog } from "../telemetry/access-log.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { MetricsRegistry } from "../telemetry/metrics.ts";
@@ -16,8 +17,8 @@ import { createCallMetrics, createServedMetrics } from "../telemetry/request-met
 import { ServedRequests } from "../telemetry/served-requests.ts";
 import { RecentDelays } from "./own-condition.ts";
 import { SocketOwners } from "./socket-owners.ts";
-import type { TraceSpread } from "./trace-spread.ts";
-import { Traffic } from "./traffic.ts";
+import { TraceSpread } from "./trace-spread.ts";
+import { type TakeUnrecorded, Traffic } from "./traffic.ts";
 
 export interface ObservationOptions {
   readonly clock: SystemClock;
@@ -26,6 +27,9 @@ export interface ObservationOptions {
   readonly config: Pick<AgentConfig, "otlp" | "logLevel">;
   /** The name of this agent. */
   readonly agent: string;
+  readonly records: Records;
+  readonly queries: Queries;
+  readonly takeUnrecorded: TakeUnrecorded;
 }
 
 export class Observation {
@@ -38,28 +42,33 @@ export class Observation {
   readonly served: ServedRequests;
   readonly accessLog: AccessLog;
   readonly exporter: Exporter | undefined;
-  /** Once there are other agents, and if there is a collector. */
-  spread: TraceSpread | undefined;
 
-  constructor({ config, agent, clock, log, registry }: ObservationOptions, view: () => MeshView) {
+  constructor(options: ObservationOptions) {
+    const { config, agent, clock, log, registry, records, queries, takeUnrecorded } = options;
     const { otlp: settings, logLevel } = config;
-    if (settings !== undefined) {
-      this.exporter = new Exporter({ settings, agent, clock, log, logLevel, registry });
-    }
+    const exporter = settings && new Exporter({ settings, agent, clock, log, logLevel, registry });
+    const spread = exporter && new TraceSpread(queries, records, (each) => exporter.add(each));
+    this.exporter = exporter;
     this.accessLog = new AccessLog(registry, log.component("telemetry"));
     this.served = new ServedRequests(createServedMetrics(registry));
     const countCall = createCallMetrics(registry);
     const onAttributed = (recorded: Recorded) => {
       // The request of such a call is counted already.
       if (recorded.record.listener !== HTTP_CALL_LISTENER) countCall(recorded);
-      if (this.exporter?.onRecord(recorded) === true) this.spread?.begin(recorded);
+      if (exporter?.onRecord(recorded) === true) spread?.begin(recorded);
     };
     const hasProc = process.platform === "linux";
     const owners = new SocketOwners(
-      () => portsOfInstances(view()),
+      () => portsOfInstances(queries.view()),
       () => clock.now(),
     );
-    this.traffic = new Traffic(this.history, hasProc ? owners : undefined, clock, onAttributed);
+    this.traffic = new Traffic(
+      this.history,
+      hasProc ? owners : undefined,
+      clock,
+      onAttributed,
+      takeUnrecorded,
+    );
   }
 
   /** The critical ones come first, because a report has room for only so many. */

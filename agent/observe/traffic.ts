@@ -26,9 +26,11 @@ interface Waiting {
   readonly since: Millis;
 }
 
+/** Takes the counts of actor calls without a record. */
+export type TakeUnrecorded = () => Iterable<UnrecordedCalls>;
+
 export class Traffic {
-  /** Takes the counts of actor calls without a record; set once the node exists. */
-  takeUnrecorded: (() => Iterable<UnrecordedCalls>) | undefined;
+  readonly #takeUnrecorded: TakeUnrecorded;
   readonly #history: History;
   readonly #owners: SocketOwners | undefined;
   readonly #clock: Clock;
@@ -44,12 +46,14 @@ export class Traffic {
     owners: SocketOwners | undefined,
     clock: Clock,
     onAttributed: (recorded: Recorded) => void,
+    takeUnrecorded: TakeUnrecorded = () => [],
   ) {
+    this.#takeUnrecorded = takeUnrecorded;
     this.#onAttributed = onAttributed;
     this.#history = history;
     this.#owners = owners;
     this.#clock = clock;
-    this.#tick();
+    this.#advance();
   }
 
   onRecord(recorded: Recorded): void {
@@ -88,8 +92,12 @@ export class Traffic {
   /** Closes buckets in time, whether there are requests or not. */
   #tick(): void {
     this.#stopWaiting();
-    for (const { service, method, calls } of this.takeUnrecorded?.() ?? [])
+    for (const { service, method, calls } of this.#takeUnrecorded())
       this.#history.onUnrecorded(service, method, calls);
+    this.#advance();
+  }
+
+  #advance(): void {
     const wall = this.#clock.wall();
     this.#history.advance(wall);
     const leftMs = BUCKET_MS - (wall % BUCKET_MS);

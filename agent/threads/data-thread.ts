@@ -103,7 +103,6 @@ export class DataThread {
       add: (attempt, ms) => this.#outbox.addServed(attempt, ms),
     });
     this.#node = this.#createNode(trust.certificate);
-    this.#node.privacy.hashKey = keyHasher(setup.privateKey);
     for (const message of setup.updates) this.#learn(message);
   }
 
@@ -271,6 +270,7 @@ export class DataThread {
         self,
         certificate,
         namespace,
+        hashKey: keyHasher(setup.privateKey),
         sampledShare,
         propagation,
         drainTimeoutMs: setup.drainTimeoutMs,

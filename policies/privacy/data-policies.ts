@@ -20,6 +20,8 @@ export interface DataPoliciesOptions {
   readonly routing: () => Pick<CompiledRouting, "backendsOf" | "externalHosts">;
   /** Of the applications on this host. */
   readonly namespace: string;
+  /** Without it, all keys look alike. */
+  readonly hashKey?: ((key: string) => string) | undefined;
 }
 
 export function isDataPolicy({ group, kind }: PolicyDocument): boolean {
@@ -29,8 +31,7 @@ export function isDataPolicy({ group, kind }: PolicyDocument): boolean {
 export class DataPolicies implements Privacy {
   isEmpty = true;
   hasRegions = false;
-  /** Until the agent has given it a secret, all keys look alike. */
-  hashKey: (key: string) => string = () => "#";
+  readonly hashKey: (key: string) => string;
   readonly #options: DataPoliciesOptions;
   /** By the service that they target, or by namespace. */
   #byTarget = new Map<string, PolicyDocument[]>();
@@ -44,6 +45,7 @@ export class DataPolicies implements Privacy {
 
   constructor(options: DataPoliciesOptions) {
     this.#options = options;
+    this.hashKey = options.hashKey ?? (() => "#");
   }
 
   compile(documents: readonly PolicyDocument[]): void {
