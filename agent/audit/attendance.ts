@@ -80,7 +80,7 @@ export class Attendance {
     const members = this.within(USAGE_DAYS_MAX, nowMs).slice(0, ATTENDEES_MAX);
     this.#attendees.clear();
     for (const each of members) this.#attendees.set(each.id, each);
-    this.#folder.write(FILE, Buffer.from(JSON.stringify({ version: FORMAT_VERSION, members })));
+    this.#folder.writeJson(FILE, { version: FORMAT_VERSION, members });
   }
 }
 

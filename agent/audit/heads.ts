@@ -69,8 +69,7 @@ export class KeptHeads {
     const heads = this.#read(member);
     if (!heads.some((each) => each.head === head)) heads.push({ receivedAt: nowMs, head });
     if (heads.length > HEADS_MAX) heads.splice(dispensable(heads), 1);
-    const text = JSON.stringify({ version: FORMAT_VERSION, heads });
-    this.#folder.write(`${member}.json`, Buffer.from(text));
+    this.#folder.writeJson(`${member}.json`, { version: FORMAT_VERSION, heads });
     return this.#folder.flush();
   }
 

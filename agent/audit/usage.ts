@@ -132,8 +132,7 @@ export class Usage {
     for (const number of this.#changed) {
       const { since, dropped, counts } = this.#days.get(number) as Day;
       const rows = [...counts].map(([key, count]) => [...key.split("\n"), count]);
-      const text = JSON.stringify({ version: FORMAT_VERSION, since, dropped, rows });
-      folder.write(fileOf(number), Buffer.from(text));
+      folder.writeJson(fileOf(number), { version: FORMAT_VERSION, since, dropped, rows });
     }
     const oldest = Math.floor(this.#since / DAY_MS) - USAGE_DAYS_MAX + 1;
     for (const { name } of this.#changed.size > 0 ? folder.entries() : []) {

@@ -2,8 +2,7 @@
  * Stores the virtual addresses of names, because a program that has cached one must not reach another server there
  * after the agent restarts.
  */
-import { readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
+import { FileFolder } from "../../transport/storage/file-folder.ts";
 
 const FORMAT_VERSION = 1;
 
@@ -11,37 +10,32 @@ type Entries = [name: string, address: string][];
 
 /** Its failures are only warnings. */
 export class AddressFile {
-  readonly #path: string;
-  readonly #warn: (text: string) => void;
+  readonly #folder: FileFolder;
+  readonly #name: string;
+  readonly #warn: (reason: string) => void;
 
-  constructor(path: string, warn: (text: string) => void) {
-    this.#path = path;
-    this.#warn = warn;
+  constructor(dataDir: string, name: string, warn: (text: string) => void) {
+    this.#name = name;
+    this.#warn = (reason) => warn(`names may get other addresses after a restart: ${reason}`);
+    this.#folder = new FileFolder(dataDir, ({ message }) => this.#warn(message));
   }
 
   read(): Entries {
+    const bytes = this.#folder.read(this.#name);
+    if (bytes === undefined) return [];
     try {
-      const { version, addresses } = JSON.parse(readFileSync(this.#path, "utf8"));
-      if (version !== FORMAT_VERSION) throw new Error(`${this.#path} has format ${version}`);
+      const { version, addresses } = JSON.parse(new TextDecoder().decode(bytes));
+      if (version !== FORMAT_VERSION) throw new Error(`it has format ${version}`);
       return (addresses as unknown[][]).map(([name, address]) => [String(name), String(address)]);
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "ENOENT") this.#report(error);
+      this.#warn(`cannot read ${this.#name}: ${(error as Error).message}`);
       return [];
     }
   }
 
-  /** Calls must not overlap. */
+  /** Resolves once these addresses, or later ones, are on disk, or the write has failed. */
   async write(addresses: Entries): Promise<void> {
-    const text = JSON.stringify({ version: FORMAT_VERSION, addresses });
-    try {
-      await writeFile(`${this.#path}.new`, text, { mode: 0o600 });
-      await rename(`${this.#path}.new`, this.#path);
-    } catch (error) {
-      this.#report(error);
-    }
-  }
-
-  #report(error: unknown): void {
-    this.#warn(`names may get other addresses after a restart: ${(error as Error).message}`);
+    this.#folder.writeJson(this.#name, { version: FORMAT_VERSION, addresses });
+    await this.#folder.flush();
   }
 }

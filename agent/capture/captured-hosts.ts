@@ -2,7 +2,6 @@
  * The addresses that containers get for the host names of XBackends. The server's real address would not do: other
  * names may share it. Each namespace of the mesh has its own, because it may declare the host differently.
  */
-import { join } from "node:path";
 import { type AddressBlock, parseAddressBlock } from "../../core/dns/address-block.ts";
 import { VirtualAddresses } from "../../core/dns/virtual-addresses.ts";
 import type { ExternalHost, ExternalHosts } from "../../core/router/external-hosts.ts";
@@ -24,7 +23,7 @@ export class CapturedHosts {
   #applied: Promise<void> = Promise.resolve();
 
   constructor(dataDir: string, warn: (text: string) => void) {
-    this.#file = new AddressFile(join(dataDir, FILE), warn);
+    this.#file = new AddressFile(dataDir, FILE, warn);
     const block = parseAddressBlock(HOSTS_BLOCK) as AddressBlock;
     this.#addresses = new VirtualAddresses(block, this.#file.read());
   }
@@ -41,7 +40,7 @@ export class CapturedHosts {
     );
     this.#declared = new Set(wanted.map(({ namespace, host }) => keyOf(namespace, host)));
     if (this.#addresses.assign(this.#declared, (key) => this.#declared.has(key)))
-      this.#stored = this.#stored.then(() => this.#file.write(this.#addresses.entries()));
+      this.#stored = this.#file.write(this.#addresses.entries());
     const targets = wanted.flatMap(({ namespace, host, backends }) => {
       const address = this.#addresses.addressOf(keyOf(namespace, host));
       const ports = new Set([HTTP_PORT, ...backends.map(({ port }) => port)]);

@@ -1,5 +1,4 @@
 /** The addresses of names in captured namespaces. They need no listeners of their own. */
-import { join } from "node:path";
 import { type AddressBlock, parseAddressBlock } from "../../core/dns/address-block.ts";
 import { VirtualAddresses } from "../../core/dns/virtual-addresses.ts";
 import { type AddressBook, isOffered } from "../../core/dns/zone.ts";
@@ -28,7 +27,7 @@ export class NameAddresses implements AddressBook {
 
   constructor(options: NameAddressesOptions) {
     this.#options = options;
-    this.#file = new AddressFile(join(options.dataDir, FILE), options.warn);
+    this.#file = new AddressFile(options.dataDir, FILE, options.warn);
     this.#addresses = new VirtualAddresses(this.block, this.#file.read());
     this.published = this.#tell();
   }
@@ -48,9 +47,9 @@ export class NameAddresses implements AddressBook {
       return known !== undefined && isOffered(known, view);
     };
     if (this.#addresses.assign([meshHostOf(target)], isKept)) {
-      this.published = this.published
-        .then(() => Promise.all([this.#tell(), this.#file.write(this.#addresses.entries())]))
-        .then(() => {});
+      // The write starts at once, so that a burst of new names shares a few syncs of the disk.
+      const stored = this.#file.write(this.#addresses.entries());
+      this.published = this.published.then(() => this.#tell()).then(() => stored);
     }
     return this.published;
   }

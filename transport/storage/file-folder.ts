@@ -6,8 +6,6 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { mkdir, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
-const UNFINISHED = ".new";
-
 export interface FolderEntry {
   readonly name: string;
   /** Unix milliseconds. */
@@ -17,20 +15,23 @@ export interface FolderEntry {
 export class FileFolder {
   readonly #path: string;
   readonly #onError: (error: Error) => void;
+  readonly #temporarySuffix: string;
   /** Null deletes the file. What fails stays here, and is tried again with the next change. */
   readonly #waiting = new Map<string, Uint8Array | null>();
   #writing: Promise<boolean> | undefined;
 
-  constructor(path: string, onError: (error: Error) => void) {
+  /** Processes that write the same files need different suffixes for their temporary files. */
+  constructor(path: string, onError: (error: Error) => void, temporarySuffix = ".new") {
     this.#path = path;
     this.#onError = onError;
+    this.#temporarySuffix = temporarySuffix;
   }
 
   /** The files on disk, the oldest first. */
   entries(): readonly FolderEntry[] {
     const entries = this.#orNothing(() =>
       readdirSync(this.#path)
-        .filter((name) => !name.endsWith(UNFINISHED))
+        .filter((name) => !name.endsWith(this.#temporarySuffix))
         .flatMap((name) => {
           const file = statSync(join(this.#path, name), { throwIfNoEntry: false });
           return file?.isFile() === true ? [{ name, writtenAt: file.mtimeMs }] : [];
@@ -56,6 +57,10 @@ export class FileFolder {
   write(name: string, bytes: Uint8Array): void {
     this.#waiting.set(name, bytes);
     void this.flush();
+  }
+
+  writeJson(name: string, value: unknown): void {
+    this.write(name, new TextEncoder().encode(JSON.stringify(value)));
   }
 
   remove(name: string): void {
@@ -91,8 +96,9 @@ export class FileFolder {
 
   async #writeOne(path: string, bytes: Uint8Array | null): Promise<void> {
     if (bytes === null) return await rm(path, { force: true });
-    await writeFile(path + UNFINISHED, bytes, { mode: 0o600, flush: true });
-    await rename(path + UNFINISHED, path);
+    const temporary = path + this.#temporarySuffix;
+    await writeFile(temporary, bytes, { mode: 0o600, flush: true });
+    await rename(temporary, path);
   }
 
   #orNothing<Result>(read: () => Result): Result | undefined {

@@ -1,23 +1,23 @@
 /** Small files that both agents of a node share. Each can be rebuilt, so one that cannot be read counts as absent. */
-import { readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
-import { join } from "node:path";
+import { isRecord } from "../../../core/trust/fields.ts";
+import { FileFolder } from "../../../transport/storage/file-folder.ts";
 
 const VERSION = 1;
 /** Changes come in bursts. */
 const WRITE_DELAY_MS = 500;
 
 export class NodeFiles {
-  readonly #folder: string;
-  readonly #slot: number;
+  readonly #folder: FileFolder;
   readonly #waiting = new Map<string, unknown>();
-  #writing: Promise<void> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
+  #lastError = "";
   #problem = "";
 
   constructor(folder: string, slot: number) {
-    this.#folder = folder;
-    this.#slot = slot;
+    const onError = ({ message }: Error) => {
+      this.#lastError = message;
+    };
+    this.#folder = new FileFolder(folder, onError, `.${slot}`);
   }
 
   /** Why the last write has failed; "" if it has not. */
@@ -26,12 +26,8 @@ export class NodeFiles {
   }
 
   read(name: string): unknown {
-    try {
-      const { version, content } = JSON.parse(readFileSync(this.#path(name), "utf8"));
-      return version === VERSION ? content : undefined;
-    } catch {
-      return undefined;
-    }
+    const file = this.#folder.readJson(`${name}.json`);
+    return isRecord(file) && file["version"] === VERSION ? file["content"] : undefined;
   }
 
   write(name: string, content: unknown): void {
@@ -39,28 +35,13 @@ export class NodeFiles {
     this.#timer ??= setTimeout(() => void this.flush(), WRITE_DELAY_MS);
   }
 
-  flush(): Promise<void> {
+  async flush(): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    this.#writing = this.#writing.then(() => this.#writeWaiting());
-    return this.#writing;
-  }
-
-  async #writeWaiting(): Promise<void> {
-    try {
-      for (const [name, content] of [...this.#waiting]) {
-        const temporary = `${this.#path(name)}.${this.#slot}`;
-        await writeFile(temporary, JSON.stringify({ version: VERSION, content }), { mode: 0o600 });
-        await rename(temporary, this.#path(name));
-        if (this.#waiting.get(name) === content) this.#waiting.delete(name);
-      }
-      this.#problem = "";
-    } catch (error) {
-      this.#problem = (error as Error).message;
+    for (const [name, content] of this.#waiting) {
+      this.#folder.writeJson(`${name}.json`, { version: VERSION, content });
     }
-  }
-
-  #path(name: string): string {
-    return join(this.#folder, `${name}.json`);
+    this.#waiting.clear();
+    this.#problem = (await this.#folder.flush()) ? "" : this.#lastError;
   }
 }

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, expect, it } from "vitest";
@@ -37,4 +37,28 @@ it("shares files between slots, and takes a damaged or newer one for absent", as
     writeFileSync(join(folder, "pods.json"), text);
     expect(files.read("pods")).toBeUndefined();
   }
+});
+
+it("lets both slots replace one file at the same time", async () => {
+  const slots = [new NodeFiles(folder, 0), new NodeFiles(folder, 1)];
+  const contents = ["a".repeat(500_000), "b"];
+  const texts = contents.map((content) => `{"version":1,"content":"${content}"}`);
+  for (let round = 0; round < 10; round += 1) {
+    for (const [slot, files] of slots.entries()) files.write("services", contents[slot]);
+    await Promise.all(slots.map((files) => files.flush()));
+    expect(slots.map(({ problem }) => problem)).toEqual(["", ""]);
+    expect(texts.includes(readFileSync(join(folder, "services.json"), "utf8"))).toBe(true);
+  }
+});
+
+it("reports a failed write until the next flush has repeated it", async () => {
+  const files = new NodeFiles(folder, 0);
+  mkdirSync(join(folder, "boot.json"));
+  expect([files.read("boot"), files.problem]).toEqual([undefined, ""]);
+  files.write("boot", "first");
+  await files.flush();
+  expect(files.problem).toContain("EISDIR");
+  rmSync(join(folder, "boot.json"), { recursive: true });
+  await files.flush();
+  expect([new NodeFiles(folder, 1).read("boot"), files.problem]).toEqual(["first", ""]);
 });
