@@ -69,6 +69,14 @@ export function authorityDir({ terminal, values }: Call): string {
   return resolve(terminal.folder, values.one("ca") ?? "ca");
 }
 
+/** For the commands that also take the path as their argument, which the help calls `placeholder`. */
+export function argumentOrAuthorityDir(call: Call, placeholder: string): string {
+  const [path] = call.positionals;
+  if (path === undefined) return authorityDir(call);
+  if (call.values.has("ca")) throw usageError(`give either ${placeholder} or --ca`);
+  return resolve(call.terminal.folder, path);
+}
+
 export function readTtl({ values }: Call, flag = "ttl"): number | undefined {
   const ttl = values.one(flag);
   return ttl === undefined ? undefined : reading(flag, () => readDuration(ttl));

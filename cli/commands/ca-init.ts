@@ -1,5 +1,5 @@
 /** `grapevine ca init`: creates the offline certificate authority of a trust domain. */
-import { resolve } from "node:path";
+import { argumentOrAuthorityDir, CA_FLAG } from "../authority.ts";
 import type { Command } from "../command.ts";
 import { print } from "../output.ts";
 import { newPassphrase } from "../passphrase.ts";
@@ -8,11 +8,12 @@ export const command: Command = {
   path: ["ca", "init"],
   summary: "create the certificate authority of a new trust domain",
   details:
-    "Anyone who has the directory can certify nodes: keep it offline, away from hosts that " +
-    "run an agent. The passphrase is read from GRAPEVINE_CA_PASSPHRASE or prompted for; an " +
-    "empty one leaves the key unencrypted.",
-  positionals: [{ name: "DIR", required: true, complete: "file" }],
+    "DIR is short for --ca DIR. Anyone who has the directory can certify nodes: keep it offline, " +
+    "away from hosts that run an agent. The passphrase is read from GRAPEVINE_CA_PASSPHRASE or " +
+    "prompted for; an empty one leaves the key unencrypted.",
+  positionals: [{ name: "DIR", required: false, complete: "file" }],
   flags: [
+    CA_FLAG,
     {
       name: "trust-domain",
       kind: "one",
@@ -21,14 +22,19 @@ export const command: Command = {
       required: true,
     },
   ],
-  examples: ["grapevine ca init ./ca --trust-domain example.org"],
+  examples: [
+    "grapevine ca init --trust-domain example.org",
+    "grapevine ca init /media/usb/ca --trust-domain example.org",
+  ],
   async run(call) {
     const { terminal } = call;
-    const [dir = ""] = call.positionals;
+    const dir = argumentOrAuthorityDir(call, "DIR");
+    const given = call.positionals[0] ?? call.values.one("ca");
+    const flag = given === undefined ? "" : ` --ca ${given}`;
     const trustDomain = call.values.one("trust-domain") ?? "";
     const { createAuthority } = await import("../../transport/identity/authority.ts");
     const passphrase = await newPassphrase(terminal);
-    const { id, path } = createAuthority(resolve(terminal.folder, dir), trustDomain, passphrase);
+    const { id, path } = createAuthority(dir, trustDomain, passphrase);
     const encrypted = passphrase !== undefined;
     if (!encrypted) {
       terminal.err(
@@ -41,7 +47,7 @@ export const command: Command = {
       { path, id, trustDomain, encrypted },
       () =>
         `created the authority of ${trustDomain} in ${path}\n` +
-        `next: grapevine ca issue --ca ${dir} --name NAME --services LIST -o NAME.id\n` +
+        `next: grapevine ca issue${flag} --name NAME --services LIST -o NAME.id\n` +
         "or, so that the key stays on its host, there: grapevine identity request --name NAME -o NAME.req\n",
     );
   },

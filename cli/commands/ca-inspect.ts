@@ -1,10 +1,9 @@
 /** `grapevine ca inspect`: shows an identity, certificate or authority without its secrets. */
-import { resolve } from "node:path";
 import { type Certificate, rightsOf } from "../../core/trust/certificate.ts";
 import type { Invite } from "../../core/trust/invite.ts";
 import type { IssuerCertificate } from "../../core/trust/issuer.ts";
 import type { Inspection } from "../../transport/identity/inspect.ts";
-import { isoDate } from "../authority.ts";
+import { argumentOrAuthorityDir, CA_FLAG, isoDate } from "../authority.ts";
 import type { Command } from "../command.ts";
 import { print } from "../output.ts";
 import { describeRights, rightsRows } from "../rights.ts";
@@ -29,13 +28,14 @@ const COLUMNS: readonly TableColumn<Certificate | IssuerCertificate>[] = [
 export const command: Command = {
   path: ["ca", "inspect"],
   summary: "show the contents of an identity, certificates, an invite or an authority",
-  positionals: [{ name: "FILE", required: true, complete: "file" }],
-  flags: [],
-  examples: ["grapevine ca inspect a.id"],
+  details: "Without FILE, it shows the authority.",
+  positionals: [{ name: "FILE", required: false, complete: "file" }],
+  flags: [CA_FLAG],
+  examples: ["grapevine ca inspect a.id", "grapevine ca inspect"],
   async run(call) {
-    const [file = ""] = call.positionals;
+    const path = argumentOrAuthorityDir(call, "FILE");
     const { inspectFile } = await import("../../transport/identity/inspect.ts");
-    const inspection = inspectFile(resolve(call.terminal.folder, file));
+    const inspection = inspectFile(path);
     if ("warnings" in inspection) {
       for (const warning of inspection.warnings) {
         call.terminal.err(`grapevine: warning: ${warning}\n`);

@@ -128,11 +128,11 @@ describe("help", () => {
   });
 
   it("lists all commands, and those of a group", async () => {
-    expect((await grapevine(["--help"])).out).toContain("ca init DIR");
+    expect((await grapevine(["--help"])).out).toContain("ca init [DIR]");
     expect((await grapevine(["help", "members"])).out).toContain("usage: grapevine members");
     const group = await grapevine(["ca"]);
     expect([group.code, group.out]).toEqual([2, ""]);
-    expect(group.err).toContain("ca inspect FILE");
+    expect(group.err).toContain("ca inspect [FILE]");
     expect(group.err).not.toContain("members");
   });
 

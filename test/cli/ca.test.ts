@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
@@ -8,6 +8,41 @@ const folder = mkdtempSync(join(tmpdir(), "grapevine-ca-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 const ca = (args: string, options: TerminalOptions = {}) =>
   grapevine(["ca", ...args.split(" ")], { folder, ...options });
+
+describe("the directory of the authority", () => {
+  const COMMANDS = [
+    "init --trust-domain example.org",
+    "inspect",
+    "issue --name a --services none -o a.id",
+    "issue --renew a.id",
+    "sign b.req --services none --issuer web -o b.crt",
+    "renew b.crt -o renewed.crt",
+    "invite --name web --services none --join 127.0.0.1:7946 -o web.invite",
+    "list",
+    "revoke --name a",
+    "rotate",
+  ];
+
+  it.each([
+    ["ca", ""],
+    ["elsewhere", " --ca elsewhere"],
+  ])("is ./%s for every command", async (dir, flag) => {
+    const here = { folder: mkdtempSync(join(folder, "operator-")) };
+    await grapevine("identity request --name b --data-dir b -o b.req".split(" "), here);
+    for (const line of COMMANDS) {
+      const { code, err } = await ca(line + flag, here);
+      expect(code, `${line}: ${err}`).toBe(0);
+    }
+    expect((await ca(`inspect ${dir}`, here)).out).toBe((await ca(`inspect${flag}`, here)).out);
+    expect(existsSync(join(here.folder, "ca"))).toBe(dir === "ca");
+  });
+
+  it("is tried above for every command", async () => {
+    const listed = (await grapevine(["ca"])).err.matchAll(/^ +ca (\w+)/gm);
+    const tried = COMMANDS.map((line) => line.split(" ")[0]);
+    expect(new Set([...listed].map(([, name]) => name))).toEqual(new Set(tried));
+  });
+});
 
 describe("ca", () => {
   it("creates an authority and an identity, and shows both", async () => {
@@ -232,6 +267,8 @@ describe("ca", () => {
   it.each([
     ["init x", "--trust-domain NAME is missing"],
     ["issue --ca x --name a --any-service", "--output FILE is missing"],
+    ["init x --ca y --trust-domain example.org", "give either DIR or --ca"],
+    ["inspect x --ca y", "give either FILE or --ca"],
     ["issue --ca x -o x.id", "--name NAME is missing"],
     ["issue --ca plain --name a --any-service --ttl 5 -o x.id", "--ttl: expects a duration"],
   ])("%s is wrong usage", async (args, message) => {
