@@ -5,6 +5,7 @@
 import { execFileSync } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import http from "node:http";
 import { describe, expect, it } from "vitest";
 import { get, request } from "../support/fleet.ts";
@@ -80,16 +81,23 @@ const USES: Readonly<Record<string, Use>> = {
     await once(taken.bind(15_053, "127.0.0.1"), "listening").catch(() => {});
     await user.must(version, "ca init ca --trust-domain example.org");
     await user.must(version, "ca issue --ca ca --name a --services shop/* -o a.id");
-    const addresses = "--bind 127.0.0.1:0 --link-bind 127.0.0.1:0 --http-proxy off --admin off";
-    const ended = user.run(version, `agent --identity a.id --data-dir a ${addresses}`);
-    const isReady = async () =>
-      (await user.run(version, "status --json")).stdout.includes('"ready": true');
-    const hasStarted = await eventually("ready", 30_000, isReady, Boolean).then(
-      Boolean,
-      () => false,
-    );
-    await user.run(version, "leave");
-    return (await ended).code === 0 && hasStarted;
+    return (await startAndLeave(user, version, "--identity a.id")).hasStarted;
+  },
+
+  async "an agent starts although its --dns port is taken"(user, version) {
+    await using taken = createSocket("udp4");
+    await once(taken.bind(0, "127.0.0.1"), "listening");
+    // The first release has no DNS server, so it has no flag that keeps queries from being forwarded.
+    const forward = version === FIRST ? "" : " --dns-forward off";
+    const flags = `--dev --dns 127.0.0.1:${taken.address().port}${forward}`;
+    const { hasStarted, stderr } = await startAndLeave(user, version, flags);
+    if (!hasStarted) expect(stderr).toContain("is in use");
+    return hasStarted;
+  },
+
+  async "traces write `said`"(user, version) {
+    await user.must(version, "sim run --profile crash --nodes 3 --seed 1 --minutes 1 --trace t");
+    return readFileSync(user.path("t"), "utf8").includes('"kind":"said"');
   },
 
   async "members --json lists members that left long ago"(user, version) {
@@ -127,6 +135,20 @@ const USES: Readonly<Record<string, Use>> = {
     );
   },
 };
+
+async function startAndLeave(user: User, version: Version, flags: string) {
+  const addresses = "--bind 127.0.0.1:0 --link-bind 127.0.0.1:0 --http-proxy off --admin off";
+  let hasEnded = false;
+  const ended = user.run(version, `agent ${flags} --data-dir a ${addresses}`).finally(() => {
+    hasEnded = true;
+  });
+  const isReady = async () =>
+    (await user.run(version, "status --json")).stdout.includes('"ready": true');
+  const { value } = await eventually("ready or ended", 60_000, isReady, (is) => is || hasEnded);
+  await user.run(version, "leave");
+  const { code, stderr } = await ended;
+  return { hasStarted: value && code === 0, stderr };
+}
 
 async function forwardTakes(
   user: User,

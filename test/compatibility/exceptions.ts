@@ -9,6 +9,8 @@ export const EXCEPTIONS = {
   "createNode rejects while no seed answers": "starting alone lost writes; see mayStartAlone",
   "new Unix sockets under --socket-group need --socket-targets": "the group could reach any socket",
   "a forward takes what a web page could send": "any site could call the service; see --allow-host",
+  "an agent starts although its --dns port is taken": "the first release opened no such port",
+  "traces write `said`": "all later releases write `announced`, and a run's hash covers it",
 } as const;
 
 /** Defects that are not fixed yet. */
