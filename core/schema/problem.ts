@@ -11,8 +11,8 @@ export interface Problem {
   /** The given word, and the valid ones, to suggest a correction. */
   readonly word?: string;
   readonly known?: readonly string[];
-  /** Set if the value has the wrong type: the right one, such as "a list". */
-  readonly expected?: string;
+  /** The required field that the object at `path` lacks. */
+  readonly missing?: string;
 }
 
 /** The valid word that the author probably meant. */

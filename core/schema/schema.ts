@@ -126,9 +126,17 @@ export function integer(min: number, max = Number.MAX_SAFE_INTEGER): Schema<numb
     if (typeof value !== "number" || !Number.isInteger(value)) {
       problems.push(wrongType("a whole number", value, path));
     } else if (value < min || value > max) {
-      problems.push({ path, message: `must be from ${min} to ${max}, not ${value}` });
+      const isUnbounded = value < min && max === Number.MAX_SAFE_INTEGER;
+      const range = isUnbounded ? `at least ${min}` : `from ${min} to ${max}`;
+      problems.push({ path, message: `must be ${range}, not ${value}` });
     }
   });
+}
+
+export function number(min: number, max = Number.MAX_VALUE): Schema<number> {
+  const message = `must be a number from ${min}${max === Number.MAX_VALUE ? "" : ` to ${max}`}`;
+  const isInRange = (value: unknown) => typeof value === "number" && value >= min && value <= max;
+  return satisfying({ type: "number", minimum: min, maximum: max }, message, isInRange);
 }
 
 export const boolean: Schema<boolean> = shaped(
@@ -163,14 +171,14 @@ export function either<First, Second>(
 
 export interface ListBounds {
   readonly min?: number;
-  readonly max: number;
+  readonly max?: number;
   /** A field that must be unique among the items. */
   readonly unique?: string;
 }
 
 export function list<Item>(
   item: Schema<Item>,
-  { min = 0, max, unique }: ListBounds,
+  { min = 0, max, unique }: ListBounds = {},
 ): Schema<readonly Item[]> {
   const json = { type: "array", minItems: min, maxItems: max, items: item.json };
   return shaped({ json, item }, (value, path, problems) => {
@@ -178,8 +186,9 @@ export function list<Item>(
       problems.push(wrongType("a list", value, path));
       return;
     }
-    if (value.length < min || value.length > max) {
-      problems.push({ path, message: `must have ${min} to ${max} items, not ${value.length}` });
+    if (value.length < min || value.length > (max ?? value.length)) {
+      const range = max === undefined ? `${min} or more` : `${min} to ${max}`;
+      problems.push({ path, message: `must have ${range} items, not ${value.length}` });
       return;
     }
     for (const [at, entry] of value.entries()) item(entry, [...path, at], problems);
@@ -225,7 +234,7 @@ export const labels: Schema<Readonly<Record<string, string>>> = shaped(
 export function map<Item>(
   key: Schema<string>,
   item: Schema<Item>,
-  { min = 0, max }: Omit<ListBounds, "unique">,
+  { min = 0, max }: { readonly min?: number; readonly max: number },
 ): Schema<Readonly<Record<string, Item>>> {
   const json = { type: "object", propertyNames: key.json, additionalProperties: item.json };
   return shaped({ json }, (value, path, problems) => {
@@ -258,10 +267,11 @@ export function object<Of extends Fields, Required extends keyof Of & string = n
       for (const [key, entry] of Object.entries(value)) {
         const check = Object.hasOwn(fields, key) ? fields[key] : undefined;
         if (check === undefined) problems.push(unknownField(key, fields, path));
-        else if (entry !== null) check(entry, [...path, key], problems);
+        else if (!isAbsent(entry)) check(entry, [...path, key], problems);
       }
       for (const key of required) {
-        if (isAbsent(value[key])) problems.push({ path, message: `${key} is missing` });
+        if (isAbsent(value[key]))
+          problems.push({ path, message: `${key} is missing`, missing: key });
       }
     },
   );
@@ -282,7 +292,7 @@ function unknownField(name: string, fields: Fields, path: Path): Problem {
 }
 
 function wrongType(expected: string, value: unknown, path: Path): Problem {
-  return { path, message: `must be ${expected}, not ${typeName(value)}`, expected };
+  return { path, message: `must be ${expected}, not ${typeName(value)}` };
 }
 
 export function isAbsent(value: unknown): value is null | undefined {

@@ -1,5 +1,5 @@
 /** Plans and traces of the first release use other words for some things. They are read as the present ones. */
-import { isObject } from "./values.ts";
+import { isRecord } from "../../core/trust/fields.ts";
 
 const EVENT_KINDS = new Map<unknown, string>([
   ["road", "path"],
@@ -12,15 +12,15 @@ const MEMBERSHIP_SETTINGS = new Map([
 
 /** Takes an event of a plan or of a trace; leaves anything else as it is. */
 export function upgradeEvent<Event>(event: Event): Event {
-  const kind = isObject(event) ? EVENT_KINDS.get(event["kind"]) : undefined;
+  const kind = isRecord(event) ? EVENT_KINDS.get(event["kind"]) : undefined;
   return kind === undefined ? event : { ...event, kind };
 }
 
 /** Leaves what is not a plan as it is, for `validatePlan` to explain. */
 export function upgradePlan(plan: unknown): unknown {
-  if (!isObject(plan)) return plan;
+  if (!isRecord(plan)) return plan;
   const { events, membership } = plan;
-  if (!Array.isArray(events) || !isObject(membership)) return plan;
+  if (!Array.isArray(events) || !isRecord(membership)) return plan;
   const settings = Object.entries(membership).map(([name, value]) => {
     return [MEMBERSHIP_SETTINGS.get(name) ?? name, value];
   });

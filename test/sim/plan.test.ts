@@ -31,13 +31,17 @@ describe("a plan file", () => {
 
   it.each<readonly [string, (value: Record<string, unknown>) => void, string]>([
     ["another version", (value) => Object.assign(value, { version: 9 }), '"version" is not 1'],
-    ["no seed", (value) => delete value["seed"], '"seed"'],
-    ["too many nodes", (value) => Object.assign(value, { nodes: 1e6 }), '"nodes"'],
-    ["no network", (value) => Object.assign(value, { network: 1 }), '"network"'],
+    ["no seed", (value) => delete value["seed"], "seed is missing"],
+    [
+      "too many nodes",
+      (value) => Object.assign(value, { nodes: 1e6 }),
+      "nodes: must be from 1 to 20000",
+    ],
+    ["no network", (value) => Object.assign(value, { network: 1 }), "network: must be an object"],
     [
       "an unknown fault",
       (value) => Object.assign(value, { events: [{ atMs: 1, kind: "meteor" }] }),
-      "events[0] has an unknown kind",
+      "events[0].kind: must be crash, zone",
     ],
     [
       "a fault of a node that does not exist",
@@ -45,7 +49,7 @@ describe("a plan file", () => {
         Object.assign(value, {
           events: [{ atMs: 1, kind: "pause", node: 16, forMs: 1, resume: "io" }],
         }),
-      'events[0] (pause): "node"',
+      "events[0].node: must be from 0 to 15",
     ],
   ])("is refused with %s, naming the field", (_what, change, message) => {
     const copy = structuredClone(plan) as unknown as Record<string, unknown>;
@@ -83,22 +87,27 @@ describe("a plan file", () => {
       "zoneDelay",
     ],
     ["a parameter that the detector lacks", { membership: { observer: 5 } }, "membership.observer"],
-    ["a lease of zero length", { leaseMs: 0 }, '"leaseMs" is 0; it must be a whole number from'],
-    ["a clock that does not run", { events: [drift] }, 'events[0] (clock): "driftPpm" is -1000000'],
-    ["no CPU time forever", { events: [{ ...starve, runMs: 0 }] }, '"runMs" is 0'],
-    ["an invalid service name", { events: [service] }, '"service" is "Not A Label"'],
+    ["a lease of zero length", { leaseMs: 0 }, "leaseMs: must be at least 10000, not 0"],
+    ["a clock that does not run", { events: [drift] }, "events[0].driftPpm: must be from -100000"],
+    ["no CPU time forever", { events: [{ ...starve, runMs: 0 }] }, "runMs: must be at least 1"],
+    ["an invalid service name", { events: [service] }, "events[0].service: must be a name"],
     [
       "a field misspelt",
       { events: [{ ...drift, driftPPM: 5 }] },
-      '"driftPPM" is unknown; known are',
+      'driftPPM: unknown field; did you mean "driftPpm"?',
     ],
-    ["sockets without protocols", { wire: { protocols: [] } }, '"wire.protocols" is []'],
+    [
+      "sockets without protocols",
+      { wire: { protocols: [] } },
+      "wire.protocols: must have 1 or more",
+    ],
     [
       "a fault of sockets that it does not have",
       { events: [{ atMs: 1, kind: "sockets", node: 1, forMs: 1, mode: "drops" }] },
       '"events[0]" affects sockets, but "wire" is missing',
     ],
-    ["a field that plans lack", { colour: "red" }, '"colour" is unknown'],
+    ["a field that plans lack", { colour: "red" }, "colour: unknown field"],
+    ["null for an optional field", { wire: null }, "wire: has no value"],
     ["a node that breaks in an unknown way", { broken: [{ node: 1, how: "x" }] }, "broken[0].how"],
   ])("is refused with %s, before anything runs", (_what, change, message) => {
     const text = JSON.stringify({ ...plan, ...change });
