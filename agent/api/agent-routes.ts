@@ -1,9 +1,12 @@
 /** Routes of the local API for the agent itself. */
+import { object } from "../../core/schema/schema.ts";
 import type { CaptureReport } from "../capture/wanted.ts";
 import type { Reloaded } from "./contract.ts";
-import { type ApiCall, type Route, readBodyFields, route, throwProblems } from "./route.ts";
+import { type ApiCall, type Route, readBody, route } from "./route.ts";
 import type { Sessions } from "./sessions.ts";
 import type { NodeStatus } from "./status.ts";
+
+const EMPTY = object({});
 
 interface Sources {
   readonly status: () => NodeStatus;
@@ -15,13 +18,13 @@ interface Sources {
 }
 
 export function agentRoutes(sources: Sources): Route[] {
-  const leave = async ({ body }: ApiCall) => {
-    throwProblems(readBodyFields(body, [], true));
+  const leave = async ({ body = {} }: ApiCall) => {
+    readBody(EMPTY, body);
     await sources.leave();
     return { left: true } as const;
   };
-  const reload = ({ body }: ApiCall) => {
-    throwProblems(readBodyFields(body, [], true));
+  const reload = ({ body = {} }: ApiCall) => {
+    readBody(EMPTY, body);
     return sources.reload();
   };
   return [

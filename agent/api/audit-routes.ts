@@ -9,7 +9,7 @@ import type { Inventory } from "../audit/inventory.ts";
 import type { Report } from "../audit/report.ts";
 import { USAGE_DAYS_MAX } from "../audit/usage.ts";
 import type { UsageQuestion } from "../audit/usage-search.ts";
-import { notALabel } from "../registrations/schema.ts";
+import { notALabel } from "../registrations/field-schemas.ts";
 import { ApiError, invalidBody } from "./problem.ts";
 import { type ApiCall, type Route, route } from "./route.ts";
 

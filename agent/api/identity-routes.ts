@@ -1,16 +1,23 @@
 /** Routes of the local API for certificates and roots. None of them reveals or accepts a private key. */
 
-import { isLabel } from "../../core/names.ts";
-import { isRecord } from "../../core/trust/fields.ts";
+import { object, satisfying } from "../../core/schema/schema.ts";
 import { HELD_BYTES_MAX } from "../../membership/trust/held.ts";
 import { base64List, toBase64 } from "../../transport/identity/files.ts";
 import type { IdentityAdministration } from "../identity/administration.ts";
 import type { RevocationEffect } from "../identity/revocation-effects.ts";
-import { notALabel } from "../registrations/schema.ts";
-import { type ApiCall, type Route, readBodyFields, route, throwProblems } from "./route.ts";
+import { DNS_LABEL, plainText } from "../registrations/field-schemas.ts";
+import { type ApiCall, type Route, readBody, route } from "./route.ts";
 
 /** In base64. */
 const REVOCATION_BYTES_MAX = 1024 * 1024;
+const BASE64_LIST = satisfying(
+  { type: "array" },
+  "must be a list of strings in base64",
+  (value) => base64List(value) !== undefined,
+);
+const INSTALLATION = object({ histories: BASE64_LIST, certificates: BASE64_LIST });
+const REQUEST = object({ name: DNS_LABEL });
+const REVOCATIONS = object({ list: plainText(REVOCATION_BYTES_MAX) });
 
 /** `revoke` accepts a signed list of revoked certificates, or rejects with `forbidden`. */
 export function identityRoutes(
@@ -32,10 +39,8 @@ export function identityRoutes(
   ];
 }
 
-function readRevocations({ body }: ApiCall): Uint8Array {
-  const fields = readBodyFields(body, ["list"], true);
-  const list = fields.text("list", REVOCATION_BYTES_MAX) ?? "";
-  throwProblems(fields);
+function readRevocations({ body = {} }: ApiCall): Uint8Array {
+  const { list = "" } = readBody(REVOCATIONS, body);
   return Buffer.from(list, "base64");
 }
 
@@ -48,21 +53,15 @@ function exportCertificates(identity: IdentityAdministration, { query }: ApiCall
 }
 
 async function install(identity: IdentityAdministration, { body }: ApiCall) {
-  const fields = readBodyFields(body, ["histories", "certificates"], false);
-  const listOf = (name: string) => {
-    const list = base64List((isRecord(body) ? body[name] : undefined) ?? []);
-    if (list === undefined) fields.problem(name, "must be a list of strings in base64");
-    return list ?? [];
+  const { histories, certificates } = readBody(INSTALLATION, body);
+  const file = {
+    histories: base64List(histories ?? []) ?? [],
+    certificates: base64List(certificates ?? []) ?? [],
   };
-  const file = { histories: listOf("histories"), certificates: listOf("certificates") };
-  throwProblems(fields);
   return await identity.install(file);
 }
 
-function request(identity: IdentityAdministration, { body }: ApiCall) {
-  const fields = readBodyFields(body, ["name"], true);
-  const name = fields.text("name", 63);
-  if (name !== undefined && !isLabel(name)) fields.problem("name", notALabel(name));
-  throwProblems(fields);
+function request(identity: IdentityAdministration, { body = {} }: ApiCall) {
+  const { name } = readBody(REQUEST, body);
   return { request: toBase64(identity.request(name)) };
 }

@@ -2,12 +2,28 @@
 
 import type { Logger } from "pino";
 import { GrapevineError } from "../../core/errors.ts";
-import { isLabel, parseServiceName, serviceKey } from "../../core/names.ts";
+import { isAbsent, object, type Rule } from "../../core/schema/schema.ts";
 import { MAINTENANCE_LENGTH_MAX } from "../../membership/directory/document-fields.ts";
+import {
+  crossChecked,
+  DNS_LABEL,
+  keyOfService,
+  plainText,
+  SERVICE_NAME,
+} from "../registrations/field-schemas.ts";
 import type { Maintenance, OutOfService } from "../registrations/maintenance.ts";
 import type { Registrations } from "../registrations/registrations.ts";
-import { notALabel } from "../registrations/schema.ts";
-import { type ApiCall, type Route, readBodyFields, route, throwProblems } from "./route.ts";
+import { type ApiCall, type Route, readBody, route } from "./route.ts";
+
+const bothOrNeither: Rule = ({ service, instance }, blame) => {
+  if (isAbsent(service) === isAbsent(instance)) return;
+  const missing = isAbsent(service) ? "service" : "instance";
+  blame("is missing: give both for one instance, neither for the whole host", missing);
+};
+const PLACE = { service: SERVICE_NAME, instance: DNS_LABEL };
+const REASON = plainText(MAINTENANCE_LENGTH_MAX, { mayBeEmpty: true });
+const START = crossChecked(object({ ...PLACE, reason: REASON }), bothOrNeither);
+const END: typeof START = crossChecked(object(PLACE), bothOrNeither);
 
 interface Sources {
   readonly maintenance: Maintenance;
@@ -60,20 +76,12 @@ async function end({ maintenance, logger }: Sources, { body, query }: ApiCall) {
 }
 
 function readPlace(body: unknown, withReason: boolean): OutOfService {
-  const known = ["service", "instance", ...(withReason ? ["reason"] : [])];
-  const fields = readBodyFields(body, known, true);
-  const text = fields.text("service", 127);
-  const name = text === undefined ? undefined : parseServiceName(text);
-  if (text !== undefined && name === undefined) fields.problem("service", notALabel(text));
-  const instance = fields.text("instance", 63);
-  if (instance !== undefined && !isLabel(instance)) fields.problem("instance", notALabel(instance));
-  if (fields.has("service") !== fields.has("instance")) {
-    const missing = fields.has("service") ? "instance" : "service";
-    fields.problem(missing, "is missing: give both for one instance, neither for the whole host");
-  }
-  const reason = fields.text("reason", MAINTENANCE_LENGTH_MAX, true) ?? "";
-  throwProblems(fields);
-  if (name === undefined || instance === undefined)
+  const {
+    service,
+    instance,
+    reason = "",
+  } = readBody(withReason ? START : END, body === undefined ? {} : body);
+  if (service === undefined || instance === undefined)
     return { service: null, instance: null, reason };
-  return { service: serviceKey(name.namespace, name.name), instance, reason };
+  return { service: keyOfService(service), instance, reason };
 }

@@ -1,11 +1,14 @@
 /** Routes of the local API for the members of the mesh. */
 import { GrapevineError } from "../../core/errors.ts";
+import { about, object } from "../../core/schema/schema.ts";
 import type { NodeId } from "../../core/types.ts";
-import { parseHostPort } from "../../transport/addresses.ts";
+import { hostPort } from "../registrations/field-schemas.ts";
 import type { Forgotten } from "./contract.ts";
 import { findForgettable } from "./forgettable.ts";
-import { type ApiCall, type Route, readBodyFields, route, throwProblems } from "./route.ts";
+import { type ApiCall, type Route, readBody, route } from "./route.ts";
 import { type MemberSources, membersShape } from "./shapes.ts";
+
+const JOIN = object({ address: about("HOST:PORT of a member", hostPort(300, 1)) }, ["address"]);
 
 interface Sources extends MemberSources {
   /** False if the member is no longer gone. */
@@ -32,14 +35,7 @@ function forget(sources: Sources, wanted: string): Forgotten {
 }
 
 function readAddress({ body }: ApiCall): string {
-  const fields = readBodyFields(body, ["address"], false);
-  const address = fields.text("address", 300);
-  if (!fields.has("address")) fields.problem("address", "is missing: HOST:PORT of a member");
-  else if (address !== undefined && !((parseHostPort(address)?.port ?? 0) > 0)) {
-    fields.problem("address", `"${address}" is not HOST:PORT or [IPV6]:PORT`);
-  }
-  throwProblems(fields);
-  return address ?? "";
+  return readBody(JOIN, body).address;
 }
 
 async function join({ view, dial }: Sources, address: string) {

@@ -8,7 +8,7 @@ import type { CallerSearch } from "../observe/caller-search.ts";
 import type { MeshWatch } from "../observe/mesh-watch.ts";
 import type { ProfileSearch } from "../observe/profile-search.ts";
 import type { RequestSearch } from "../observe/request-search.ts";
-import { notALabel } from "../registrations/schema.ts";
+import { notALabel } from "../registrations/field-schemas.ts";
 import type { Responses, RouteName } from "./contract.ts";
 import { ApiError } from "./problem.ts";
 import { type ApiCall, type Route, readServiceKey, route } from "./route.ts";

@@ -3,6 +3,16 @@
 import { type KubernetesNames, kubernetesTarget } from "../../core/dns/kubernetes-names.ts";
 import { isMeshHost, meshHostOf } from "../../core/names.ts";
 import type { PolicyObject } from "../../core/policy.ts";
+import {
+  about,
+  anything,
+  conforms,
+  type Infer,
+  labels,
+  list,
+  object,
+  satisfying,
+} from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import type { MeshView } from "../../core/view.ts";
 import { INPUT_BYTES_MAX } from "../config/input-limits.ts";
@@ -10,14 +20,44 @@ import type { PolicyPage } from "../observe/policy-page.ts";
 import type { PolicyVersions } from "../observe/policy-versions.ts";
 import type { PolicyAdministration, PolicyChange } from "../policies/administration.ts";
 import { titleOf } from "../policies/submitted.ts";
+import { crossChecked, plainText } from "../registrations/field-schemas.ts";
 import type { PolicyShape } from "./contract.ts";
 import { ApiError, invalidBody } from "./problem.ts";
-import { type ApiCall, type Route, readBodyFields, route, throwProblems } from "./route.ts";
+import { type ApiCall, type Route, readBody, route } from "./route.ts";
 
 /** A folder of policies can be applied at once. */
 const OBJECTS_MAX = 8_192;
 const NAME = ["kind", "namespace", "name"];
 const KEY = ["group", ...NAME];
+
+const OBJECTS = object({ objects: list(anything, { max: OBJECTS_MAX }) });
+const APPLICATION = crossChecked(
+  object({ objects: list(anything), signed: list(anything) }),
+  ({ objects, signed }, blame) => {
+    const lists = [objects, signed].filter(Array.isArray);
+    const count = lists[0]?.length ?? 0;
+    if (lists.length !== 1) {
+      blame('set either "objects" or "signed"');
+    } else if (count > OBJECTS_MAX) {
+      blame(`nothing was applied: a mesh holds ${OBJECTS_MAX} policies, not ${count}`);
+    }
+  },
+);
+const HEADERS = satisfying<Infer<typeof labels>>(
+  labels.json,
+  "must be an object with string values",
+  (value) => conforms(labels, value),
+);
+const QUESTION = object(
+  {
+    host: about("a service such as web.shop.mesh", plainText(300)),
+    path: plainText(8_192),
+    method: plainText(64),
+    headers: HEADERS,
+    from: plainText(63),
+  },
+  ["host"],
+);
 
 interface Sources {
   readonly policies: PolicyAdministration;
@@ -31,7 +71,7 @@ export function policyRoutes(sources: Sources): Route[] {
   const { policies } = sources;
   const change = { query: ["namespace"], bodyBytesMax: INPUT_BYTES_MAX };
   return [
-    route("GET /v1/policies", (call) => list(policies, call), { query: NAME }),
+    route("GET /v1/policies", (call) => listPolicies(policies, call), { query: NAME }),
     route("PUT /v1/policies", (call) => apply(policies, call), change),
     route("DELETE /v1/policies", (call) => remove(policies, call), change),
     route("POST /v1/policies/replay", (call) => replay(policies, call), {
@@ -54,7 +94,7 @@ export function policyPageRoutes(page: Page): Route[] {
   ];
 }
 
-function list(policies: PolicyAdministration, { query }: ApiCall) {
+function listPolicies(policies: PolicyAdministration, { query }: ApiCall) {
   const [kind, namespace, name] = NAME.map((key) => query.text(key));
   const shown = policies.list().filter((object) => {
     const metadata = object["metadata"] as Readonly<Record<string, string>>;
@@ -93,16 +133,7 @@ function unknownPolicy(title: string): ApiError {
 }
 
 async function apply(policies: PolicyAdministration, { query, body }: ApiCall) {
-  const fields = readBodyFields(body, ["objects", "signed"], false);
-  const objects = fields.list("objects", 0, Number.MAX_SAFE_INTEGER);
-  const signed = fields.list("signed", 0, Number.MAX_SAFE_INTEGER);
-  const count = (objects ?? signed)?.length ?? 0;
-  if ((objects === undefined) === (signed === undefined)) {
-    fields.problem("", 'set either "objects" or "signed"');
-  } else if (count > OBJECTS_MAX) {
-    fields.problem("", `nothing was applied: a mesh holds ${OBJECTS_MAX} policies, not ${count}`);
-  }
-  throwProblems(fields);
+  const { objects, signed } = readBody(APPLICATION, body);
   const bytes = signed?.map((text) => new Uint8Array(Buffer.from(String(text), "base64")));
   const changes =
     bytes === undefined
@@ -116,25 +147,13 @@ async function spread(policies: PolicyAdministration, changes: readonly PolicyCh
 }
 
 function replay(policies: PolicyAdministration, { query, body }: ApiCall) {
-  const fields = readBodyFields(body, ["objects"], false);
-  const objects = fields.list("objects", 0, OBJECTS_MAX) ?? [];
-  throwProblems(fields);
+  const { objects = [] } = readBody(OBJECTS, body);
   return policies.replay(objects, query.text("namespace"));
 }
 
 function explain(sources: Sources, { body }: ApiCall) {
-  const fields = readBodyFields(body, ["host", "path", "method", "headers", "from"], false);
-  const host = fields.text("host", 300);
-  if (!fields.has("host")) fields.problem("host", "is missing: a service such as web.shop.mesh");
-  const path = fields.text("path", 8_192) ?? "/";
-  const method = fields.text("method", 64) ?? "GET";
-  const from = fields.text("from", 63);
-  const given = fields.raw("headers") ?? {};
-  const isPairs = isRecord(given) && Object.values(given).every((each) => typeof each === "string");
-  if (!isPairs) fields.problem("headers", "must be an object with string values");
-  throwProblems(fields);
-  const headers = given as Readonly<Record<string, string>>;
-  const request = { host: asMeshHost(host ?? "", from, sources), path, method, headers };
+  const { host, path = "/", method = "GET", headers = {}, from } = readBody(QUESTION, body);
+  const request = { host: asMeshHost(host, from, sources), path, method, headers };
   return sources.policies.preview(from === undefined ? request : { ...request, from });
 }
 
@@ -151,9 +170,7 @@ function asMeshHost(authority: string, from: string | undefined, sources: Source
 }
 
 async function remove(policies: PolicyAdministration, { query, body }: ApiCall) {
-  const fields = readBodyFields(body, ["objects"], false);
-  const objects = fields.list("objects", 0, OBJECTS_MAX) ?? [];
-  throwProblems(fields);
+  const { objects = [] } = readBody(OBJECTS, body);
   if (!objects.every(isNamed)) {
     throw invalidBody([{ path: "objects", message: "need apiVersion, kind and metadata.name" }]);
   }

@@ -5,7 +5,7 @@
 
 import type { LocalErrorCode } from "../../core/errors.ts";
 import { GrapevineError } from "../../core/errors.ts";
-import type { Problem } from "../registrations/fields.ts";
+import type { Problem } from "../registrations/field-schemas.ts";
 
 const STATUS: Readonly<Partial<Record<LocalErrorCode, number>>> = {
   usage: 400,

@@ -1,9 +1,9 @@
 /** Routes of the local API, and the functions that parse their input. */
 import { isLabel, serviceKey } from "../../core/names.ts";
+import type { Schema } from "../../core/schema/schema.ts";
+import { isRecord } from "../../core/trust/fields.ts";
 import type { ServiceKey } from "../../core/types.ts";
-import type { Problem } from "../registrations/fields.ts";
-import { Fields } from "../registrations/fields.ts";
-import { notALabel } from "../registrations/schema.ts";
+import { fieldProblems, notALabel } from "../registrations/field-schemas.ts";
 import type { Method, Responses, RouteName } from "./contract.ts";
 import { ApiError, invalidBody } from "./problem.ts";
 import type { QueryParameters } from "./query.ts";
@@ -75,15 +75,10 @@ export function readServiceKey(params: readonly string[]): ServiceKey {
   return serviceKey(namespace, name);
 }
 
-/** The fields of a body. If `optional`, a missing body counts as an empty one. */
-export function readBodyFields(body: unknown, known: readonly string[], optional: boolean): Fields {
-  const problems: Problem[] = [];
-  const fields = Fields.of(body === undefined && optional ? {} : body, known, "", problems);
-  if (fields === undefined)
-    throw invalidBody([{ path: "", message: "the body must be a JSON object" }]);
-  return fields;
-}
-
-export function throwProblems(fields: Fields): void {
-  if (fields.problems.length > 0) throw invalidBody(fields.problems);
+/** Returns the body without its null fields; throws `invalid_argument` with every problem. */
+export function readBody<Body>(schema: Schema<Body>, body: unknown): Body {
+  if (!isRecord(body)) throw invalidBody([{ path: "", message: "the body must be a JSON object" }]);
+  const problems = fieldProblems(schema, body);
+  if (problems.length > 0) throw invalidBody(problems);
+  return Object.fromEntries(Object.entries(body).filter(([, value]) => value !== null)) as Body;
 }

@@ -1,24 +1,18 @@
 /** Routes of the local API for services, actor types, and the instances on this host. */
 import { GrapevineError } from "../../core/errors.ts";
 import { isLabel, serviceKey } from "../../core/names.ts";
+import { object } from "../../core/schema/schema.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
 import { Standings } from "../../observe/standing.ts";
 import type { Trust } from "../identity/trust.ts";
+import { notALabel, plainText } from "../registrations/field-schemas.ts";
 import type { Maintenance } from "../registrations/maintenance.ts";
 import type { Registration } from "../registrations/registration.ts";
 import type { Registrations } from "../registrations/registrations.ts";
-import { notALabel, readRegistration } from "../registrations/schema.ts";
+import { readRegistration } from "../registrations/schema.ts";
 import { ApiError, invalidBody } from "./problem.ts";
-import {
-  type ApiCall,
-  Created,
-  type Route,
-  readBodyFields,
-  readServiceKey,
-  route,
-  throwProblems,
-} from "./route.ts";
+import { type ApiCall, Created, type Route, readBody, readServiceKey, route } from "./route.ts";
 import {
   actorsShape,
   localInstanceShape,
@@ -31,6 +25,7 @@ import {
 const CHOOSE_ID = "_";
 /** How long a program that deregisters waits for the requests that it has been sent. */
 const DEREGISTER_MS_MAX = 1_000;
+const REPORT = object({ message: plainText(256) });
 
 interface Sources extends ServiceSources {
   readonly registrations: Registrations;
@@ -123,10 +118,8 @@ async function deregister({ registrations, maintenance, clock }: Sources, { para
   return localInstanceShape(instance, clock.now());
 }
 
-function report({ registrations, clock }: Sources, { params, body }: ApiCall, ok: boolean) {
-  const fields = readBodyFields(body, ["message"], true);
-  const message = fields.text("message", 256) ?? "";
-  throwProblems(fields);
+function report({ registrations, clock }: Sources, { params, body = {} }: ApiCall, ok: boolean) {
+  const { message = "" } = readBody(REPORT, body);
   const instance = registrations.report(
     readServiceKey(params),
     readInstanceId(params),

@@ -3,7 +3,7 @@
  * has its position in the file.
  */
 import { valueAt } from "../../policies/documents/fields.ts";
-import type { Problem } from "../registrations/fields.ts";
+import type { Problem } from "../registrations/field-schemas.ts";
 import { defaultInstanceId, type Registration } from "../registrations/registration.ts";
 import { readRegistration } from "../registrations/schema.ts";
 import type { YamlDocument } from "./yaml.ts";

@@ -7,7 +7,7 @@
 import { dirname } from "node:path";
 import { isMap, isScalar, isSeq, type Node, type YAMLMap } from "yaml";
 import { closest } from "../../core/schema/closest.ts";
-import { kindOf } from "../registrations/fields.ts";
+import { typeName } from "../../core/schema/schema.ts";
 import type { Registration } from "../registrations/registration.ts";
 import { readDeclared } from "./declared.ts";
 import type { Given, GivenText } from "./given.ts";
@@ -215,4 +215,9 @@ function remedyFor(wanted: string, source: string): string {
 /** For settings that also take a word, such as `auto`. A number in quotes is none. */
 function isWord(value: unknown): value is string {
   return typeof value === "string" && Number.isNaN(Number(value));
+}
+
+function kindOf(value: unknown): string {
+  if (typeof value !== "number") return value === null ? "null" : typeName(value);
+  return Number.isInteger(value) ? "a whole number" : `the number ${value}`;
 }

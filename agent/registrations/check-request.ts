@@ -1,11 +1,12 @@
 /** Validates what an HTTP or gRPC check adds to its request: the host and other headers. */
+
 import { parseAuthority } from "../../core/http/authority.ts";
-import { isRecord } from "../../core/trust/fields.ts";
-import type { Fields } from "./fields.ts";
+import type { Infer } from "../../core/schema/schema.ts";
+import { checked, pairs, plainText } from "./field-schemas.ts";
 import type { CheckRequest } from "./registration.ts";
 
 /** A name of full length, and a port. */
-export const HOST_LENGTH_MAX = 259;
+const HOST_LENGTH_MAX = 259;
 const HEADERS_MAX = 16;
 const VALUE_LENGTH_MAX = 1_024;
 const NAME = /^[\w!#$%&'*+.^`|~-]{1,128}$/;
@@ -22,36 +23,33 @@ const RESERVED = [
   "upgrade",
 ];
 
+export const CHECK_HOST = checked(plainText(HOST_LENGTH_MAX), (host) =>
+  parseAuthority(host) === undefined
+    ? "must be HOST or HOST:PORT, such as shop.example.org"
+    : undefined,
+);
+
+export const CHECK_HEADERS = pairs(HEADERS_MAX, VALUE_LENGTH_MAX, refusalOfHeader);
+
 /** Fields that were not given are left out, so that earlier releases can read the stored check. */
-export function readCheckRequest(fields: Fields): CheckRequest {
-  const host = fields.text("host", HOST_LENGTH_MAX);
-  if (host !== undefined && parseAuthority(host) === undefined) {
-    fields.problem("host", "must be HOST or HOST:PORT, such as shop.example.org");
-  }
-  const headers = readHeaders(fields);
+export function checkRequestOf(
+  host: string | undefined,
+  given: Infer<typeof CHECK_HEADERS>,
+): CheckRequest {
+  const headers = Object.entries(given).map(([name, value]) => [name.toLowerCase(), value]);
   return {
     ...(host === undefined ? {} : { host }),
-    ...(headers.size === 0 ? {} : { headers: Object.fromEntries(headers) }),
+    ...(headers.length === 0 ? {} : { headers: Object.fromEntries(headers) }),
   };
 }
 
-function readHeaders(fields: Fields): ReadonlyMap<string, string> {
-  const given = fields.raw("headers") ?? {};
-  const headers = new Map<string, string>();
-  if (!isRecord(given) || Object.keys(given).length > HEADERS_MAX) {
-    fields.problem("headers", `must be an object with at most ${HEADERS_MAX} string values`);
-    return headers;
-  }
-  for (const [key, value] of Object.entries(given)) {
-    const name = key.toLowerCase();
-    const problem = headers.has(name) ? "is given twice" : problemOf(name, value);
-    if (problem === undefined) headers.set(name, value as string);
-    else fields.problem(`headers.${key.slice(0, 64)}`, problem);
-  }
-  return headers;
-}
-
-function problemOf(name: string, value: unknown): string | undefined {
+function refusalOfHeader(
+  key: string,
+  value: unknown,
+  earlier: readonly string[],
+): string | undefined {
+  const name = key.toLowerCase();
+  if (earlier.some((other) => other.toLowerCase() === name)) return "is given twice";
   if (name === "host") return "is set by the check's field host, or by --check-host";
   if (!NAME.test(name)) return "is not the name of a header";
   if (RESERVED.includes(name)) return "is set by the agent";

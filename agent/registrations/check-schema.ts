@@ -1,6 +1,19 @@
 /** Validates health checks, as part of a registration (schema.ts). */
-import { HOST_LENGTH_MAX, readCheckRequest } from "./check-request.ts";
-import { type Fields, hasControl, kindOf } from "./fields.ts";
+import {
+  about,
+  anything,
+  choice,
+  conforms,
+  type Infer,
+  integer,
+  isAbsent,
+  object,
+  shaped,
+  string,
+  typeName,
+} from "../../core/schema/schema.ts";
+import { CHECK_HEADERS, CHECK_HOST, checkRequestOf } from "./check-request.ts";
+import { checked, crossChecked, hasControl, plainText } from "./field-schemas.ts";
 import type { CheckSpec, CheckType } from "./registration.ts";
 
 const INTERVAL_MS_DEFAULT = 5_000;
@@ -21,102 +34,95 @@ const SERVICE_LENGTH_MAX = 256;
 const SERVER_NAME_LENGTH_MAX = 253;
 const COMMAND_ARGUMENTS_MAX = 64;
 const COMMAND_LENGTH_MAX = 4_096;
+const COMMAND_FORM = "must be a shell command or a list of strings";
 
-const THRESHOLD = { type: "integer", minimum: 1, maximum: THRESHOLD_MAX } as const;
-/** Every field of a check, as JSON Schema: for the reader below, the reference and editors. */
-export const CHECK_PROPERTIES = {
-  type: {
-    type: "string",
-    enum: ["http", "tcp", "grpc", "ttl", "exec", "https", "grpcs"],
-    description:
-      "`http`: a GET is answered with 2xx or 3xx (over HTTP/2 for `h2c` and `grpc` services). " +
+const THRESHOLD = integer(1, THRESHOLD_MAX);
+
+/** Its form prevents header injection into the request of the check. */
+const PATH = checked(plainText(2_048), (path) =>
+  /^\/[\x21-\x7e]*$/.test(path)
+    ? undefined
+    : 'must start with "/" and contain only visible ASCII characters',
+);
+
+const SERVER_NAME = checked(plainText(SERVER_NAME_LENGTH_MAX, { mayBeEmpty: true }), (name) => {
+  const isValid = /^[\w.-]*$/.test(name) && !/^[\d.]+$/.test(name);
+  return isValid ? undefined : "must be a host name without a port, and not an address";
+});
+
+/** A string is run by the shell; a list is a program with its arguments. */
+const COMMAND = checked(
+  shaped<string | readonly string[]>(
+    { json: { type: ["string", "array"], items: string.json } },
+    anything,
+  ),
+  refusalOfCommand,
+);
+
+export const CHECK_FIELDS = {
+  type: about(
+    "`http`: a GET is answered with 2xx or 3xx (over HTTP/2 for `h2c` and `grpc` services). " +
       "`tcp`: a connection is accepted. `grpc`: `grpc.health.v1.Health/Check` answers SERVING. " +
       "`ttl`: the application reports over the local API. `exec`: a command exits with 0 and leaves " +
       "no children running. `https` and `grpcs`: `http` and `grpc` over TLS, with any certificate.",
-    examples: ["http"],
-  },
-  intervalMs: {
-    type: "integer",
-    minimum: INTERVAL_MS_MIN,
-    maximum: INTERVAL_MS_MAX,
-    default: INTERVAL_MS_DEFAULT,
-    description: "Time between the starts of two runs, varied by a tenth.",
-    examples: [10_000],
-  },
-  timeoutMs: {
-    type: "integer",
-    minimum: TIMEOUT_MS_MIN,
-    maximum: TIMEOUT_MS_MAX,
-    default: TIMEOUT_MS_DEFAULT,
-    description: "Time after which a run fails. A command is killed together with its children.",
-    examples: [500],
-  },
-  unhealthyAfter: {
-    ...THRESHOLD,
-    default: UNHEALTHY_AFTER_DEFAULT,
-    description: "Consecutive failures that make the instance unhealthy. Always 1 for `ttl`.",
-    examples: [3],
-  },
-  healthyAfter: {
-    ...THRESHOLD,
+    choice("http", "tcp", "grpc", "ttl", "exec", "https", "grpcs"),
+    { examples: ["http"] },
+  ),
+  intervalMs: about(
+    "Time between the starts of two runs, varied by a tenth.",
+    integer(INTERVAL_MS_MIN, INTERVAL_MS_MAX),
+    { default: INTERVAL_MS_DEFAULT, examples: [10_000] },
+  ),
+  timeoutMs: about(
+    "Time after which a run fails. A command is killed together with its children.",
+    integer(TIMEOUT_MS_MIN, TIMEOUT_MS_MAX),
+    { default: TIMEOUT_MS_DEFAULT, examples: [500] },
+  ),
+  unhealthyAfter: about(
+    "Consecutive failures that make the instance unhealthy. Always 1 for `ttl`.",
+    THRESHOLD,
+    { default: UNHEALTHY_AFTER_DEFAULT, examples: [3] },
+  ),
+  healthyAfter: about("Consecutive successes that make the instance healthy.", THRESHOLD, {
     default: HEALTHY_AFTER_DEFAULT,
-    description: "Consecutive successes that make the instance healthy.",
     examples: [2],
-  },
-  path: {
-    type: "string",
+  }),
+  path: about("For `http` and `https`: path to request.", PATH, {
     pattern: "^/",
     default: "/",
-    description: "For `http` and `https`: path to request.",
     examples: ["/healthz"],
-  },
-  service: {
-    type: "string",
-    maxLength: SERVICE_LENGTH_MAX,
-    default: "",
-    description:
-      "For `grpc` and `grpcs`: name of the service to ask about; empty for the server as a whole.",
-    examples: ["shop.Orders"],
-  },
-  host: {
-    type: "string",
-    maxLength: HOST_LENGTH_MAX,
-    description:
-      "For `http`, `https`, `grpc` and `grpcs`: `Host` or `:authority` of the request. By default " +
+  }),
+  service: about(
+    "For `grpc` and `grpcs`: name of the service to ask about; empty for the server as a whole.",
+    plainText(SERVICE_LENGTH_MAX, { mayBeEmpty: true }),
+    { default: "", examples: ["shop.Orders"] },
+  ),
+  host: about(
+    "For `http`, `https`, `grpc` and `grpcs`: `Host` or `:authority` of the request. By default " +
       "`serverName`, or else the instance's address.",
-    examples: ["shop.example.org"],
-  },
-  headers: {
-    type: "object",
-    additionalProperties: { type: "string" },
-    description: "For `http`, `https`, `grpc` and `grpcs`: further headers of the request.",
-    examples: [{ "x-forwarded-proto": "https" }],
-  },
-  serverName: {
-    type: "string",
-    maxLength: SERVER_NAME_LENGTH_MAX,
-    default: "",
-    description:
-      "For `https` and `grpcs`: host name to send in the handshake; by default that of `host`.",
-    examples: ["orders.example.com"],
-  },
-  ttlMs: {
-    type: "integer",
-    minimum: TTL_MS_MIN,
-    maximum: TTL_MS_MAX,
-    default: TTL_MS_DEFAULT,
-    description: "For `ttl`: time without a report after which the instance is unhealthy.",
-    examples: [60_000],
-  },
-  command: {
-    type: ["string", "array"],
-    items: { type: "string" },
-    description: "For `exec`: shell command, or a program and its arguments.",
+    CHECK_HOST,
+    { examples: ["shop.example.org"] },
+  ),
+  headers: about(
+    "For `http`, `https`, `grpc` and `grpcs`: further headers of the request.",
+    CHECK_HEADERS,
+    { examples: [{ "x-forwarded-proto": "https" }] },
+  ),
+  serverName: about(
+    "For `https` and `grpcs`: host name to send in the handshake; by default that of `host`.",
+    SERVER_NAME,
+    { default: "", examples: ["orders.example.com"] },
+  ),
+  ttlMs: about(
+    "For `ttl`: time without a report after which the instance is unhealthy.",
+    integer(TTL_MS_MIN, TTL_MS_MAX),
+    { default: TTL_MS_DEFAULT, examples: [60_000] },
+  ),
+  command: about("For `exec`: shell command, or a program and its arguments.", COMMAND, {
     examples: [["/usr/bin/pg_isready", "-q"]],
-  },
-} as const;
+  }),
+};
 
-const TYPES: readonly CheckType[] = CHECK_PROPERTIES.type.enum;
 const COMMON = ["type", "intervalMs", "timeoutMs", "unhealthyAfter", "healthyAfter"];
 const REQUEST = ["host", "headers"];
 const EXTRA: Readonly<Record<CheckType, readonly string[]>> = {
@@ -128,101 +134,66 @@ const EXTRA: Readonly<Record<CheckType, readonly string[]>> = {
   ttl: ["ttlMs"],
   exec: ["command"],
 };
-const ALL = Object.keys(CHECK_PROPERTIES);
 
-/** The check of a registration, with defaults; undefined if absent or invalid. */
-export function readCheck(registration: Fields): CheckSpec | undefined {
-  const fields = registration.object("check", ALL);
-  if (fields === undefined) return undefined;
-  if (!fields.has("type")) {
-    return fields.problem("type", `is missing: one of ${TYPES.join(", ")}`);
+export const CHECK = crossChecked(object(CHECK_FIELDS, ["type"]), (check, blame) => {
+  const { type, command } = check;
+  if (!conforms(CHECK_FIELDS.type, type)) return;
+  for (const field of Object.keys(CHECK_FIELDS)) {
+    if (isAbsent(check[field]) || COMMON.includes(field) || EXTRA[type].includes(field)) continue;
+    blame(`is not a field of "${type}" checks`, field);
   }
-  const type = fields.oneOf("type", TYPES);
-  if (type === undefined) return undefined;
-  const allowed = new Set([...COMMON, ...EXTRA[type]]);
-  for (const key of ALL) {
-    if (fields.has(key) && !allowed.has(key)) {
-      fields.problem(key, `is not a field of "${type}" checks`);
-    }
-  }
+  if (type === "exec" && isAbsent(command)) blame(`${COMMAND_FORM}; it is missing`, "command");
+});
+
+/** Fills in the defaults. */
+export function checkOf(given: Infer<typeof CHECK>): CheckSpec {
+  const { type } = given;
   const common = {
-    intervalMs:
-      fields.integer("intervalMs", INTERVAL_MS_MIN, INTERVAL_MS_MAX) ?? INTERVAL_MS_DEFAULT,
-    timeoutMs: fields.integer("timeoutMs", TIMEOUT_MS_MIN, TIMEOUT_MS_MAX) ?? TIMEOUT_MS_DEFAULT,
-    unhealthyAfter: fields.integer("unhealthyAfter", 1, THRESHOLD_MAX) ?? UNHEALTHY_AFTER_DEFAULT,
-    healthyAfter: fields.integer("healthyAfter", 1, THRESHOLD_MAX) ?? HEALTHY_AFTER_DEFAULT,
-    ...(allowed.has("host") ? readCheckRequest(fields) : {}),
+    intervalMs: given.intervalMs ?? INTERVAL_MS_DEFAULT,
+    timeoutMs: given.timeoutMs ?? TIMEOUT_MS_DEFAULT,
+    unhealthyAfter: given.unhealthyAfter ?? UNHEALTHY_AFTER_DEFAULT,
+    healthyAfter: given.healthyAfter ?? HEALTHY_AFTER_DEFAULT,
+    ...checkRequestOf(given.host ?? undefined, given.headers ?? {}),
   };
+  const path = given.path ?? "/";
+  const service = given.service ?? "";
+  const serverName = given.serverName ?? "";
+  const command = given.command ?? [];
   switch (type) {
     case "tcp":
       return { ...common, type };
     case "http":
-      return { ...common, type, path: readPath(fields) };
+      return { ...common, type, path };
     case "https":
-      return { ...common, type, path: readPath(fields), serverName: readServerName(fields) };
+      return { ...common, type, path, serverName };
     case "grpc":
-      return { ...common, type, service: readService(fields) };
+      return { ...common, type, service };
     case "grpcs":
-      return { ...common, type, service: readService(fields), serverName: readServerName(fields) };
+      return { ...common, type, service, serverName };
     case "ttl":
+      return { ...common, type, ttlMs: given.ttlMs ?? TTL_MS_DEFAULT };
+    case "exec":
       return {
         ...common,
         type,
-        ttlMs: fields.integer("ttlMs", TTL_MS_MIN, TTL_MS_MAX) ?? TTL_MS_DEFAULT,
+        command: typeof command === "string" ? ["/bin/sh", "-c", command] : command,
       };
-    case "exec":
-      return { ...common, type, command: readCommand(fields) };
     default:
       return type satisfies never;
   }
 }
 
-function readService(fields: Fields): string {
-  return fields.text("service", SERVICE_LENGTH_MAX, true) ?? CHECK_PROPERTIES.service.default;
-}
-
-function readServerName(fields: Fields): string {
-  const name = fields.text("serverName", SERVER_NAME_LENGTH_MAX, true) ?? "";
-  if (!/^[\w.-]*$/.test(name) || /^[\d.]+$/.test(name)) {
-    fields.problem("serverName", "must be a host name without a port, and not an address");
-  }
-  return name;
-}
-
-function readPath(fields: Fields): string {
-  const path = fields.text("path", 2_048) ?? CHECK_PROPERTIES.path.default;
-  // Prevents header injection into the request of the check.
-  if (!/^\/[\x21-\x7e]*$/.test(path)) {
-    fields.problem("path", 'must start with "/" and contain only visible ASCII characters');
-  }
-  return path;
-}
-
-/** A string is run by the shell; a list is a program with its arguments. */
-function readCommand(fields: Fields): readonly string[] {
-  const value = fields.raw("command");
+function refusalOfCommand(value: unknown): string | undefined {
   if (typeof value === "string" && value !== "" && value.length <= COMMAND_LENGTH_MAX) {
-    if (!value.includes("\0")) return ["/bin/sh", "-c", value];
-    fields.problem("command", "must not contain a zero byte");
-    return [];
+    return value.includes("\0") ? "must not contain a zero byte" : undefined;
   }
-  if (!Array.isArray(value)) {
-    const found = value === undefined ? "it is missing" : `this is ${kindOf(value)}`;
-    fields.problem("command", `must be a shell command or a list of strings; ${found}`);
-    return [];
-  }
-  const texts = value.filter((part) => typeof part === "string" && !part.includes("\0"));
-  const length = texts.join(" ").length;
-  if (
-    texts.length !== value.length ||
-    texts.length === 0 ||
-    texts[0] === "" ||
-    hasControl(texts[0])
-  ) {
-    fields.problem("command", "must be a program and its arguments, as a list of strings");
-  } else if (texts.length > COMMAND_ARGUMENTS_MAX || length > COMMAND_LENGTH_MAX) {
-    const limits = `${COMMAND_ARGUMENTS_MAX} arguments and ${COMMAND_LENGTH_MAX} characters`;
-    fields.problem("command", `is longer than ${limits}`);
-  }
-  return texts;
+  if (!Array.isArray(value)) return `${COMMAND_FORM}; this is ${typeName(value)}`;
+  const areTexts = value.every((part) => typeof part === "string" && !part.includes("\0"));
+  if (!areTexts || !value[0] || hasControl(value[0]))
+    return "must be a program and its arguments, as a list of strings";
+  const fits =
+    value.length <= COMMAND_ARGUMENTS_MAX && value.join(" ").length <= COMMAND_LENGTH_MAX;
+  return fits
+    ? undefined
+    : `is longer than ${COMMAND_ARGUMENTS_MAX} arguments and ${COMMAND_LENGTH_MAX} characters`;
 }

@@ -4,13 +4,33 @@
  */
 
 import { isActorService } from "../../core/actors/definition.ts";
-import { DEFAULT_NAMESPACE, isLabel, LABEL, parseServiceName } from "../../core/names.ts";
-import type { ServiceProtocol } from "../../core/types.ts";
+import { DEFAULT_NAMESPACE, LABEL, parseServiceName } from "../../core/names.ts";
+import {
+  about,
+  choice,
+  conforms,
+  type Infer,
+  integer,
+  isAbsent,
+  list,
+  object,
+  type Rule,
+} from "../../core/schema/schema.ts";
+import { isRecord } from "../../core/trust/fields.ts";
 import { SERVICE_PROTOCOLS } from "../../core/types.ts";
 import { parseHostPort } from "../../transport/addresses.ts";
-import { CHECK_PROPERTIES, readCheck } from "./check-schema.ts";
-import type { Problem } from "./fields.ts";
-import { Fields, hasControl } from "./fields.ts";
+import { CHECK, checkOf } from "./check-schema.ts";
+import type { Problem } from "./field-schemas.ts";
+import {
+  checked,
+  crossChecked,
+  DNS_LABEL,
+  fieldProblems,
+  hostPort,
+  pairs,
+  plainText,
+  SERVICE_NAME,
+} from "./field-schemas.ts";
 import type { RegisteredPort, Registration } from "./registration.ts";
 import { describeTarget } from "./registration.ts";
 
@@ -33,124 +53,132 @@ const UNIX_PATH_BYTES_MAX = process.platform === "darwin" ? 103 : 107;
 const HTTP_SERVICE_PORT = 80;
 const PORT_MAX = 65_535;
 
-const NAMESPACE_LENGTH_MAX = 63;
-const SERVICE_PORT = {
-  type: "integer",
-  minimum: 1,
-  maximum: PORT_MAX,
-  description:
-    "Port that callers dial. Defaults to 80, and for `tcp` services to the port of the instance.",
-  examples: [80],
-} as const;
+const PORT = integer(1, PORT_MAX);
+const SERVICE_PORT = about(
+  "Port that callers dial. Defaults to 80, and for `tcp` services to the port of the instance.",
+  PORT,
+  { examples: [80] },
+);
+const PORT_ENTRY = object(
+  { port: about("Port on 127.0.0.1 where the instance listens.", PORT), servicePort: SERVICE_PORT },
+  ["port"],
+);
+const PLACES = ["ports", "address", "unix"] as const;
 
-/** Every field of a registration, as JSON Schema: for the reader below, the reference and editors. */
-export const REGISTRATION_PROPERTIES = {
-  name: {
-    type: "string",
-    maxLength: 127,
-    description: "Name of the service: a DNS label, optionally after its namespace.",
+const NAME = checked(SERVICE_NAME, (text) => {
+  const name = text.slice(text.indexOf("/") + 1);
+  return isActorService(name)
+    ? `"${name}" is reserved for actor types, which cannot be registered`
+    : undefined;
+});
+
+const UNIX_PATH = checked(plainText(4_096), (path) => {
+  if (!path.startsWith("/")) return `"${path}" is not an absolute path`;
+  const bytes = Buffer.byteLength(path);
+  if (bytes <= UNIX_PATH_BYTES_MAX) return undefined;
+  return `is ${bytes} bytes long; the system's limit for Unix sockets is ${UNIX_PATH_BYTES_MAX}`;
+});
+
+const TAG_VALUE = plainText(TAG_VALUE_LENGTH_MAX, { mayBeEmpty: true });
+const TAGS = pairs(TAGS_MAX, TAG_VALUE_LENGTH_MAX, (name, value) => {
+  if (!TAG_KEY.test(name)) {
+    return "a tag name must be a letter followed by up to 62 letters, digits, _ . / or -";
+  }
+  if (conforms(TAG_VALUE, value)) return undefined;
+  return `must be a string of at most ${TAG_VALUE_LENGTH_MAX} characters`;
+});
+
+export const REGISTRATION_FIELDS = {
+  name: about("Name of the service: a DNS label, optionally after its namespace.", NAME, {
     examples: ["shop/web"],
-  },
-  namespace: {
-    type: "string",
-    maxLength: NAMESPACE_LENGTH_MAX,
+  }),
+  namespace: about("Namespace of the service, if `name` does not contain it.", DNS_LABEL, {
     default: DEFAULT_NAMESPACE,
-    description: "Namespace of the service, if `name` does not contain it.",
     examples: ["shop"],
-  },
-  id: {
-    type: "string",
-    pattern: LABEL.source,
-    description:
-      "Name of the instance, unique in the service. Defaults to the agent's name and port.",
-    examples: ["web-1"],
-  },
-  ports: {
-    type: "array",
-    minItems: 1,
-    maxItems: PORTS_PER_INSTANCE_MAX,
-    items: {
-      type: "object",
-      properties: {
-        port: {
-          type: "integer",
-          minimum: 1,
-          maximum: PORT_MAX,
-          description: "Port on 127.0.0.1 where the instance listens.",
-        },
-        servicePort: SERVICE_PORT,
-      },
-      required: ["port"],
-      additionalProperties: false,
-    },
-    description:
-      "Ports on 127.0.0.1 where the instance listens, each with the `servicePort` that callers dial.",
-    examples: [[{ port: 8080 }]],
-  },
-  address: {
-    type: "string",
-    maxLength: ADDRESS_LENGTH_MAX,
-    description: "Instead of `ports`: the address where the instance listens.",
-    examples: ["127.0.0.2:8080"],
-  },
-  unix: {
-    type: "string",
-    pattern: "^/",
-    description: "Instead of `ports`: absolute path of the Unix socket where the instance listens.",
-    examples: ["/run/web.sock"],
-  },
-  servicePort: SERVICE_PORT,
-  protocol: {
-    type: "string",
-    enum: SERVICE_PROTOCOLS,
+  }),
+  id: about(
+    "Name of the instance, unique in the service. Defaults to the agent's name and port.",
+    DNS_LABEL,
+    { pattern: LABEL.source, examples: ["web-1"] },
+  ),
+  protocol: about("Protocol of the instance. It is never guessed.", choice(...SERVICE_PROTOCOLS), {
     default: "http",
-    description: "Protocol of the instance. It is never guessed.",
     examples: ["tcp"],
-  },
-  version: {
-    type: "string",
-    maxLength: VERSION_LENGTH_MAX,
+  }),
+  ports: about(
+    "Ports on 127.0.0.1 where the instance listens, each with the `servicePort` that callers dial.",
+    list(PORT_ENTRY, { min: 1, max: PORTS_PER_INSTANCE_MAX }),
+    { examples: [[{ port: 8080 }]] },
+  ),
+  address: about(
+    "Instead of `ports`: the address where the instance listens.",
+    hostPort(ADDRESS_LENGTH_MAX, 1),
+    { examples: ["127.0.0.2:8080"] },
+  ),
+  unix: about(
+    "Instead of `ports`: absolute path of the Unix socket where the instance listens.",
+    UNIX_PATH,
+    { pattern: "^/", examples: ["/run/web.sock"] },
+  ),
+  servicePort: SERVICE_PORT,
+  version: about("Version of the program.", plainText(VERSION_LENGTH_MAX, { mayBeEmpty: true }), {
     default: "",
-    description: "Version of the program.",
     examples: ["2.4.1"],
-  },
-  weight: {
-    type: "integer",
-    minimum: 0,
-    maximum: WEIGHT_MAX,
-    default: 1,
-    description:
-      "Share of the traffic compared with other instances; 0 receives no new requests. For requests " +
+  }),
+  weight: about(
+    "Share of the traffic compared with other instances; 0 receives no new requests. For requests " +
       "with a key it counts as at most four times the service's median.",
-    examples: [5],
-  },
-  tags: {
-    type: "object",
-    maxProperties: TAGS_MAX,
-    additionalProperties: { type: "string", maxLength: TAG_VALUE_LENGTH_MAX },
+    integer(0, WEIGHT_MAX),
+    { default: 1, examples: [5] },
+  ),
+  tags: about("Labels of the instance.", TAGS, {
     default: {},
-    description: "Labels of the instance.",
     examples: [{ tier: "gold" }],
-  },
-  check: {
-    type: "object",
-    properties: CHECK_PROPERTIES,
-    required: ["type"],
-    additionalProperties: false,
-    description: "Health check. An instance without one counts as healthy.",
+  }),
+  check: about("Health check. An instance without one counts as healthy.", CHECK, {
     examples: [{ type: "http", path: "/healthz" }],
-  },
-  leaseMs: {
-    type: "integer",
-    minimum: LEASE_MS_MIN,
-    maximum: LEASE_MS_MAX,
-    description:
-      "Time in milliseconds after which the registration ends unless it is renewed. Only over the " +
+  }),
+  leaseMs: about(
+    "Time in milliseconds after which the registration ends unless it is renewed. Only over the " +
       "local API: an instance that the file declares has no lease.",
-    examples: [30_000],
-  },
-} as const;
-const KNOWN = Object.keys(REGISTRATION_PROPERTIES);
+    integer(LEASE_MS_MIN, LEASE_MS_MAX),
+    { examples: [30_000] },
+  ),
+};
+
+const REGISTRATION = crossChecked(object(REGISTRATION_FIELDS, ["name"]), (given, blame) => {
+  checkNamespace(given, blame);
+  const places = PLACES.filter((place) => !isAbsent(given[place]));
+  if (places.length === 0) {
+    blame('the address of the instance is missing: set "ports", "address" or "unix"');
+  } else if (places.length > 1) {
+    blame(`set only one of ${places.join(" and ")}: an instance has one address`);
+  } else if (places[0] === "ports") {
+    checkServicePorts(given, blame);
+  }
+});
+
+const checkNamespace: Rule = ({ name, namespace }, blame) => {
+  if (!conforms(NAME, name) || !conforms(DNS_LABEL, namespace)) return;
+  if (!name.includes("/") || name.startsWith(`${namespace}/`)) return;
+  blame(`"${namespace}" differs from the namespace in the name "${name}"`, "namespace");
+};
+
+const checkServicePorts: Rule = ({ ports, servicePort, protocol }, blame) => {
+  if (!isAbsent(servicePort)) blame("belongs in the entries of ports", "servicePort");
+  if (!Array.isArray(ports) || ports.length > PORTS_PER_INSTANCE_MAX) return;
+  const taken = new Set<number>();
+  for (const [at, entry] of ports.entries()) {
+    const { port: own, servicePort: asked } = isRecord(entry) ? entry : {};
+    if (!conforms(PORT, own)) continue;
+    const port = conforms(PORT, asked) ? asked : defaultServicePort(protocol, own);
+    if (taken.has(port)) {
+      const advice = 'give each port its own "servicePort"';
+      blame(`two ports have the service port ${port}; ${advice}`, "ports", at, "servicePort");
+    }
+    taken.add(port);
+  }
+};
 
 export type ReadRegistration =
   | { readonly ok: true; readonly registration: Registration }
@@ -161,173 +189,49 @@ export type ReadRegistration =
  * `id`, the agent chooses one. Exactly one of `ports`, `address` and `unix` must be present.
  */
 export function readRegistration(input: unknown): ReadRegistration {
-  const problems: Problem[] = [];
-  const fields = Fields.of(input, KNOWN, "", problems);
-  if (fields === undefined) return { ok: false, problems };
-  const names = readNames(fields);
-  const id = readId(fields);
-  const protocol =
-    fields.oneOf("protocol", SERVICE_PROTOCOLS) ?? REGISTRATION_PROPERTIES.protocol.default;
-  const ports = readPorts(fields, protocol);
-  const version =
-    fields.text("version", VERSION_LENGTH_MAX, true) ?? REGISTRATION_PROPERTIES.version.default;
-  const weight = fields.integer("weight", 0, WEIGHT_MAX) ?? REGISTRATION_PROPERTIES.weight.default;
-  const tags = readTags(fields);
-  const check = readCheck(fields);
-  const leaseMs = fields.integer("leaseMs", LEASE_MS_MIN, LEASE_MS_MAX);
-  if (problems.length > 0 || names === undefined || ports === undefined) {
-    return { ok: false, problems };
+  if (!conforms(REGISTRATION, input)) {
+    const problems = fieldProblems(REGISTRATION, input);
+    return { ok: false, problems: problems.sort((left, right) => rankOf(left) - rankOf(right)) };
   }
-  return {
-    ok: true,
-    registration: { ...names, id, protocol, ports, version, weight, tags, check, leaseMs },
+  const names = parseServiceName(input.name) as NonNullable<ReturnType<typeof parseServiceName>>;
+  const tags = Object.entries(input.tags ?? {}).sort(([left], [right]) => (left < right ? -1 : 1));
+  const registration = {
+    namespace: input.namespace ?? names.namespace,
+    name: names.name,
+    id: input.id ?? undefined,
+    protocol: input.protocol ?? "http",
+    ports: portsOf(input),
+    version: input.version ?? "",
+    weight: input.weight ?? 1,
+    tags: Object.fromEntries(tags),
+    check: isAbsent(input.check) ? undefined : checkOf(input.check),
+    leaseMs: input.leaseMs ?? undefined,
   };
+  return { ok: true, registration };
 }
 
-function readNames(fields: Fields): { namespace: string; name: string } | undefined {
-  if (!fields.has("name")) return fields.problem("name", "is missing");
-  const text = fields.text("name", REGISTRATION_PROPERTIES.name.maxLength);
-  const namespace = fields.text("namespace", NAMESPACE_LENGTH_MAX);
-  if (text === undefined) return undefined;
-  const parsed = parseServiceName(text);
-  if (parsed === undefined) return fields.problem("name", notALabel(text));
-  if (isActorService(parsed.name)) {
-    return fields.problem(
-      "name",
-      `"${parsed.name}" is reserved for actor types, which cannot be registered`,
-    );
-  }
-  if (namespace === undefined) return parsed;
-  if (!isLabel(namespace)) return fields.problem("namespace", notALabel(namespace));
-  if (text.includes("/") && namespace !== parsed.namespace) {
-    return fields.problem(
-      "namespace",
-      `"${namespace}" differs from the namespace in the name "${text}"`,
-    );
-  }
-  return { namespace, name: parsed.name };
+/** Unknown fields come first, since a misspelling often explains the other problems. */
+function rankOf({ path }: Problem): number {
+  const [field] = path.split(/[.[]/);
+  // The only problems of a registration as a whole concern its address.
+  return Object.keys(REGISTRATION_FIELDS).indexOf(field || "ports");
 }
 
-/** Explains that a string is not a DNS label. */
-export function notALabel(text: string): string {
-  const shown = JSON.stringify(text.slice(0, 64));
-  return `${shown} is not a DNS label: 1 to 63 of a-z, 0-9 and "-", with no "-" at either end`;
+function portsOf(given: Infer<typeof REGISTRATION>): readonly RegisteredPort[] {
+  const { ports, address, unix, servicePort, protocol } = given;
+  if (unix) return [{ servicePort: servicePort ?? HTTP_SERVICE_PORT, target: { unix } }];
+  const target = address ? parseHostPort(address) : undefined;
+  if (target !== undefined) {
+    return [{ servicePort: servicePort ?? defaultServicePort(protocol, target.port), target }];
+  }
+  return (ports ?? []).map(({ port, servicePort: asked }) => ({
+    servicePort: asked ?? defaultServicePort(protocol, port),
+    target: { host: "127.0.0.1", port },
+  }));
 }
 
-function readId(fields: Fields): string | undefined {
-  const id = fields.text("id", 63);
-  if (id === undefined || isLabel(id)) return id;
-  return fields.problem("id", notALabel(id));
-}
-
-function readPorts(
-  fields: Fields,
-  protocol: ServiceProtocol,
-): readonly RegisteredPort[] | undefined {
-  const given = ["ports", "address", "unix"].filter((key) => fields.has(key));
-  const only = given[0];
-  if (only === undefined) {
-    return fields.problem(
-      "",
-      'the address of the instance is missing: set "ports", "address" or "unix"',
-    );
-  }
-  if (given.length > 1) {
-    return fields.problem(
-      "",
-      `set only one of ${given.join(" and ")}: an instance has one address`,
-    );
-  }
-  if (only === "ports") return readPortList(fields, protocol);
-  const servicePort = fields.integer("servicePort", 1, PORT_MAX);
-  if (only === "unix") {
-    const unix = readUnixPath(fields);
-    if (unix === undefined) return undefined;
-    return [{ servicePort: servicePort ?? HTTP_SERVICE_PORT, target: { unix } }];
-  }
-  const text = fields.text("address", ADDRESS_LENGTH_MAX);
-  if (text === undefined) return undefined;
-  const target = parseHostPort(text);
-  if (target === undefined || target.port === 0) {
-    return fields.problem("address", `"${text}" is not HOST:PORT or [IPV6]:PORT`);
-  }
-  return [{ servicePort: servicePort ?? defaultServicePort(protocol, target.port), target }];
-}
-
-function defaultServicePort(protocol: ServiceProtocol, port: number): number {
+function defaultServicePort(protocol: unknown, port: number): number {
   return protocol === "tcp" ? port : HTTP_SERVICE_PORT;
-}
-
-function readPortList(fields: Fields, protocol: ServiceProtocol): RegisteredPort[] | undefined {
-  if (fields.has("servicePort")) {
-    fields.problem("servicePort", "belongs in the entries of ports");
-  }
-  const list = fields.list("ports", 1, PORTS_PER_INSTANCE_MAX);
-  if (list === undefined) return undefined;
-  const ports: RegisteredPort[] = [];
-  for (const [at, item] of list.entries()) {
-    const entry = Fields.of(item, ["port", "servicePort"], `ports[${at}]`, fields.problems);
-    if (entry === undefined) continue;
-    if (!entry.has("port")) entry.problem("port", "is missing");
-    const port = entry.integer("port", 1, PORT_MAX);
-    const asked = entry.integer("servicePort", 1, PORT_MAX);
-    if (port === undefined) continue;
-    const servicePort = asked ?? defaultServicePort(protocol, port);
-    if (ports.some((other) => other.servicePort === servicePort)) {
-      const advice = 'give each port its own "servicePort"';
-      entry.problem("servicePort", `two ports have the service port ${servicePort}; ${advice}`);
-      continue;
-    }
-    ports.push({ servicePort, target: { host: "127.0.0.1", port } });
-  }
-  return ports.length === list.length ? ports : undefined;
-}
-
-function readUnixPath(fields: Fields): string | undefined {
-  const path = fields.text("unix", 4096);
-  if (path === undefined) return undefined;
-  if (!path.startsWith("/")) return fields.problem("unix", `"${path}" is not an absolute path`);
-  const bytes = Buffer.byteLength(path);
-  if (bytes > UNIX_PATH_BYTES_MAX) {
-    const limit = `the system's limit for Unix sockets is ${UNIX_PATH_BYTES_MAX}`;
-    return fields.problem("unix", `is ${bytes} bytes long; ${limit}`);
-  }
-  return path;
-}
-
-function readTags(fields: Fields): Readonly<Record<string, string>> {
-  const value = fields.raw("tags");
-  if (value === undefined) return {};
-  if (typeof value !== "object" || value === null || Array.isArray(value)) {
-    fields.problem("tags", "must be an object with string values");
-    return {};
-  }
-  const entries = Object.entries(value);
-  if (entries.length > TAGS_MAX) {
-    fields.problem("tags", `has ${entries.length} entries; the limit is ${TAGS_MAX}`);
-    return {};
-  }
-  const tags: [string, string][] = [];
-  for (const [key, tag] of entries) {
-    const at = `tags.${key.slice(0, 64)}`;
-    if (!TAG_KEY.test(key)) {
-      fields.problem(
-        at,
-        "a tag name must be a letter followed by up to 62 letters, digits, _ . / or -",
-      );
-    } else if (
-      typeof tag !== "string" ||
-      tag.length > TAG_VALUE_LENGTH_MAX ||
-      hasControl(tag) ||
-      !tag.isWellFormed()
-    ) {
-      fields.problem(at, `must be a string of at most ${TAG_VALUE_LENGTH_MAX} characters`);
-    } else {
-      tags.push([key, tag]);
-    }
-  }
-  tags.sort(([left], [right]) => (left < right ? -1 : 1));
-  return Object.fromEntries(tags);
 }
 
 /** The inverse of readRegistration, for storage. */

@@ -278,10 +278,14 @@ export function object<Of extends Fields, Required extends keyof Of & string = n
   return rules.length === 0 ? form : refine(form, ...rules);
 }
 
+/** The JSON Schema of each field. */
+export function propertiesOf<Of extends Fields>(fields: Of): Record<keyof Of, JsonSchema> {
+  const entries = Object.entries(fields).map(([name, { json }]) => [name, json]);
+  return Object.fromEntries(entries);
+}
+
 function shapeOf(fields: Fields, required: readonly string[]): Shape {
-  const properties = Object.fromEntries(
-    Object.entries(fields).map(([name, { json }]) => [name, json]),
-  );
+  const properties = propertiesOf(fields);
   return { fields, json: { type: "object", properties, required, additionalProperties: false } };
 }
 
@@ -309,7 +313,7 @@ function quoted(value: unknown): string {
   return JSON.stringify(cut);
 }
 
-function typeName(value: unknown): string {
+export function typeName(value: unknown): string {
   if (value === null || value === undefined) return "nothing";
   if (Array.isArray(value)) return "a list";
   if (typeof value === "object") return "an object";

@@ -1,8 +1,9 @@
 /** Renders docs/reference/configuration.md from the definitions that the agent uses to read its configuration. */
 import { OTHER_VARIABLES } from "../../agent/config/other-variables.ts";
 import { SETTING_KEYS, SETTINGS, type Setting, variableOf } from "../../agent/config/settings.ts";
-import { CHECK_PROPERTIES } from "../../agent/registrations/check-schema.ts";
-import { REGISTRATION_PROPERTIES } from "../../agent/registrations/schema.ts";
+import { CHECK_FIELDS } from "../../agent/registrations/check-schema.ts";
+import { REGISTRATION_FIELDS } from "../../agent/registrations/schema.ts";
+import { propertiesOf } from "../../core/schema/schema.ts";
 import { sentence } from "./json-schema.ts";
 import { code, generatedNote, table } from "./markdown.ts";
 
@@ -54,10 +55,10 @@ export function configurationDocument(): string {
     "## Services\n",
     "`services` is a list of instances on this host to register. Each needs `name` and one of `ports`,\n" +
       "`address` and `unix`. The [local API](api.md) takes the same fields.\n",
-    fieldTable(REGISTRATION_PROPERTIES),
+    fieldTable(propertiesOf(REGISTRATION_FIELDS)),
     "### `check`\n",
     "An instance with a check receives requests after its first success.\n",
-    fieldTable(CHECK_PROPERTIES),
+    fieldTable(propertiesOf(CHECK_FIELDS)),
     "## Other environment variables\n",
     variableTable(),
   ];
@@ -99,8 +100,8 @@ interface Field {
   readonly maximum?: number;
 }
 
-function fieldTable(fields: Readonly<Record<string, Field>>): string {
-  const rows = Object.entries(fields).map(([key, field]) => [
+function fieldTable(fields: object): string {
+  const rows = Object.entries<Field>(fields as Record<string, Field>).map(([key, field]) => [
     `\`${key}\``,
     typeOf(field),
     field.default === undefined ? "" : code(field.default),

@@ -1,7 +1,8 @@
 /** The JSON Schema of the configuration file, for completion and validation in editors. */
 import { SETTING_KEYS, SETTINGS, type Setting } from "../../agent/config/settings.ts";
 import { PAIR_KEY, PAIR_VALUE_LENGTH_MAX } from "../../agent/config/values.ts";
-import { REGISTRATION_PROPERTIES } from "../../agent/registrations/schema.ts";
+import { REGISTRATION_FIELDS } from "../../agent/registrations/schema.ts";
+import { propertiesOf } from "../../core/schema/schema.ts";
 
 type Schema = Readonly<Record<string, unknown>>;
 
@@ -53,7 +54,7 @@ function shapeOf({ kind, format }: Setting<unknown>): Schema {
 }
 
 function declaredServices(): Schema {
-  const { leaseMs: _, ...properties } = REGISTRATION_PROPERTIES;
+  const { leaseMs: _, ...properties } = propertiesOf(REGISTRATION_FIELDS);
   return {
     type: "array",
     description: "Instances on this host to register.",

@@ -2,12 +2,17 @@ import { describe, expect, it } from "vitest";
 import { loadConfig } from "../../agent/config/load.ts";
 import { SETTING_KEYS, SETTINGS, type Setting } from "../../agent/config/settings.ts";
 import { readConfigText } from "../../agent/config/yaml-file.ts";
-import { CHECK_PROPERTIES } from "../../agent/registrations/check-schema.ts";
-import { REGISTRATION_PROPERTIES, readRegistration } from "../../agent/registrations/schema.ts";
+import { CHECK_FIELDS } from "../../agent/registrations/check-schema.ts";
+import { REGISTRATION_FIELDS, readRegistration } from "../../agent/registrations/schema.ts";
+import { propertiesOf, type Schema } from "../../core/schema/schema.ts";
 import { settingExample } from "../../packaging/reference/document.ts";
 import { configurationSchema } from "../../packaging/reference/json-schema.ts";
 
 const settings = SETTING_KEYS.map((key): [string, Setting<unknown>] => [key, SETTINGS[key]]);
+
+function documented<Name extends string>(fields: Record<Name, Schema>) {
+  return propertiesOf(fields) as Record<Name, { readonly examples: readonly unknown[] }>;
+}
 
 describe("docs/reference/configuration.md", () => {
   it.each(settings)("shows a valid example of %s", (key, setting) => {
@@ -37,7 +42,7 @@ describe("docs/reference/configuration.md", () => {
   );
 
   it("shows valid examples of what a registration and a check may contain", () => {
-    const { name, ports, address, unix, servicePort, ...others } = REGISTRATION_PROPERTIES;
+    const { name, ports, address, unix, servicePort, ...others } = documented(REGISTRATION_FIELDS);
     const given = Object.entries(others).map(([key, { examples }]) => [key, examples[0]]);
     const common = { ...Object.fromEntries(given), name: "web" };
     const read = (more: object) => readRegistration({ ...common, ...more });
@@ -47,7 +52,7 @@ describe("docs/reference/configuration.md", () => {
     expect(servicePort.examples).toEqual([80]);
 
     const { path, service, ttlMs, command, serverName, host, headers, type, ...times } =
-      CHECK_PROPERTIES;
+      documented(CHECK_FIELDS);
     const every = Object.entries(times).map(([key, { examples }]) => [key, examples[0]]);
     const own = {
       http: { path, host, headers },
@@ -58,7 +63,7 @@ describe("docs/reference/configuration.md", () => {
       https: { path, serverName },
       grpcs: { service, serverName },
     };
-    for (const word of type.enum) {
+    for (const word of CHECK_FIELDS.type.choices as (keyof typeof own)[]) {
       const fields = Object.entries<{ examples: readonly unknown[] }>(own[word]);
       const extra = fields.map(([key, { examples }]) => [key, examples[0]]);
       const check = { type: word, ...Object.fromEntries([...every, ...extra]) };

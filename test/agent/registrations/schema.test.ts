@@ -107,7 +107,7 @@ describe("readRegistration", () => {
     [{ ...web, tags: { __proto__x: "1" } }, "a tag name must"],
     [{ ...web, tags: JSON.parse('{"__proto__": "1"}') }, "a tag name must"],
     ["text", "must be an object"],
-    [null, "must be an object, not null"],
+    [null, "must be an object, not nothing"],
     [[], "must be an object, not a list"],
   ])("refuses %j", (input, message) => {
     expect(problems(input).join("\n")).toContain(message);
