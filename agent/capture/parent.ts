@@ -64,7 +64,9 @@ export async function runParent(config: AgentConfig): Promise<number> {
   if (socket !== undefined) {
     const onState = (state: Extract<ToAgent, { kind: "engine" }>["state"]) =>
       tell({ kind: "engine", state });
-    void new EngineWatcher({ client: new EngineClient(socket), privileged, onState }).run();
+    const client = new EngineClient(socket);
+    const isUsualDocker = config.capture === "docker" && config.engineSocket === undefined;
+    void new EngineWatcher({ client, isUsualDocker, privileged, onState }).run();
   }
   return await ended;
 }

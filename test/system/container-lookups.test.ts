@@ -261,3 +261,24 @@ data: { ca.crt: ${JSON.stringify(await host.run("cat /run/cert.pem"))} }
     });
   });
 });
+
+describe.skipIf(!IS_LONG || lacksDocker())("an agent that starts before Docker, as at boot", () => {
+  it("captures the first lookups of the containers that Docker restarts", async () => {
+    await using host = await ContainerHost.start([], "docker");
+    const engine = await host.startDocker();
+    const names = ["one", "two", "three", "four"];
+    const program = `sh -c 'getent hosts outside.example || echo missed; exec sleep 1d'`;
+    const flags = `--detach --restart always --stop-timeout 0 --label grapevine.dev/workload=shop/job`;
+    for (const name of names)
+      await host.run(`docker run --name ${name} ${flags} ${host.volumes} ${IMAGE} ${program}`);
+    await host.stop(engine);
+    await host.startAgent("--dev --capture docker");
+    await host.run(`grapevine policy apply -f ${host.write("policy.yaml", backend("api", 8080))}`);
+    const bootedAt = new Date().toISOString();
+    await host.startDocker();
+    for (const name of names) {
+      const log = await host.until(`docker logs --since ${bootedAt} ${name}`, /outside|missed/);
+      expect(log).toMatch(/^127\.79\./);
+    }
+  }, 300_000);
+});

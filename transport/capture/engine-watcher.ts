@@ -12,7 +12,8 @@ import {
   HOST_NAMESPACE,
   type PublishedPort,
 } from "./contract.ts";
-import type { EngineClient, InspectedContainer } from "./engine-client.ts";
+import { labelledIn, usualDockerFolders } from "./docker-folders.ts";
+import type { ContainerFolders, EngineClient, InspectedContainer } from "./engine-client.ts";
 import { LookupHold } from "./lookup-hold.ts";
 import { currentAddresses, openNamespace, unlessGone, within } from "./namespaces.ts";
 import type { Privileged } from "./privileged.ts";
@@ -40,6 +41,8 @@ interface Known {
 
 export interface EngineWatcherOptions {
   readonly client: EngineClient;
+  /** Whether it is the host's own Docker, whose files are in the usual place. */
+  readonly isUsualDocker: boolean;
   readonly privileged: Pick<Privileged, "adopt" | "abandon" | "expose" | "whenCaptured">;
   readonly onState: (state: EngineState) => void;
 }
@@ -66,6 +69,7 @@ export class EngineWatcher {
   }
 
   async run(): Promise<never> {
+    if (this.#options.isUsualDocker) await this.#holdRestarts();
     for (;;) {
       const session = new AbortController();
       try {
@@ -114,14 +118,28 @@ export class EngineWatcher {
     throw ending;
   }
 
+  async #holdRestarts(): Promise<void> {
+    try {
+      const folders = await usualDockerFolders();
+      const labelled = await labelledIn(onHost(folders.parent), LABEL_PREFIX);
+      if (labelled.size > 0) this.#holdIn(folders).update(labelled, labelled);
+    } catch {
+      // Docker has never run here, or keeps its files elsewhere. Its API will tell.
+    }
+  }
+
   async #holdLookups(): Promise<void> {
     try {
-      const { parent, inner } = await this.#options.client.containerFolders();
-      this.#hold ??= new LookupHold((inode) => this.#whenSettled(inode));
-      this.#hold.follow({ parent: onHost(parent), inner });
+      this.#holdIn(await this.#options.client.containerFolders());
     } catch {
       // Containers are captured all the same, and the agent reports each that has been quicker.
     }
+  }
+
+  #holdIn({ parent, inner }: ContainerFolders): LookupHold {
+    this.#hold ??= new LookupHold((inode) => this.#whenSettled(inode));
+    this.#hold.follow({ parent: onHost(parent), inner });
+    return this.#hold;
   }
 
   async #whenSettled(inode: number): Promise<"captured" | "unlabelled"> {
