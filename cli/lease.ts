@@ -5,6 +5,7 @@
 
 import type { AgentClient } from "../agent/api/agent-client.ts";
 import { GrapevineError } from "../core/errors.ts";
+import { DEREGISTER_MS_MAX } from "../core/limits.ts";
 import type { ServiceName } from "../core/names.ts";
 import type { RegistrationBody } from "./registration-flags.ts";
 import { type ServicePath, servicePath } from "./service-names.ts";
@@ -71,7 +72,8 @@ export class Lease {
     clearInterval(this.#timer);
     await this.#renewing;
     try {
-      await this.#agent.request("DELETE", this.#path, { timeoutMs: REQUEST_TIMEOUT_MS });
+      const timeoutMs = DEREGISTER_MS_MAX + REQUEST_TIMEOUT_MS;
+      await this.#agent.request("DELETE", this.#path, { timeoutMs });
     } catch (error) {
       if (error instanceof GrapevineError && error.short === "not_found") return;
       this.#warn(`cannot remove the registration; it will expire: ${text(error)}`);

@@ -55,6 +55,8 @@ export const UNREAD_RESPONSE_BYTES_MAX = 1024 * 1024;
 export const UNREAD_BODY_BYTES_MAX = 256 * 1024;
 /** Requests that one agent routes concurrently; each holds a body prefix and a record. */
 export const REQUESTS_IN_FLIGHT_MAX = 20_000;
+/** How long deregistering waits for requests: half of the 10 s after which `docker stop` kills. */
+export const DEREGISTER_MS_MAX = 5_000;
 /** Idle streams that one agent routes, and that it serves, besides its requests; about a gigabyte of memory. */
 export const IDLE_STREAMS_MAX = 100_000;
 /** A gRPC call whose deadline is further away than this is taken for a stream that is meant to last. */

@@ -22,7 +22,11 @@ export class InFlight<Instance extends LocalInstance> {
     this.#gate = gate;
     this.#shared = shared;
     if (shared === undefined) return;
-    const tell = ({ registered, addressed }: Readonly<InboundAttemptRow<Instance>>) => {
+    const tell = ({ registered, addressed, isIdle }: Readonly<InboundAttemptRow<Instance>>) => {
+      if (isIdle) {
+        const { service, id } = registered;
+        shared.count(idleNameOf(service, id)).set(gate.idleAt(service, id));
+      }
       this.#countOf(registered, shared).set(gate.inFlightOf(registered));
       for (const { service } of addressed) {
         if (!this.#through.has(service) && isLimited(service)) {
@@ -31,12 +35,19 @@ export class InFlight<Instance extends LocalInstance> {
         this.#through.get(service)?.set(gate.inFlightThrough(service));
       }
     };
-    gate.watch({ onEnter: tell, onEnd: tell });
+    gate.watch({ onEnter: tell, onIdle: tell, onEnd: tell });
   }
 
   at(service: ServiceKey, id: string): number {
     if (this.#shared === undefined) return this.#gate.inFlightAt(service, id);
     return this.#shared.count(nameOf(service, id)).sum();
+  }
+
+  /** Like `at`, without idle streams. */
+  activeAt(service: ServiceKey, id: string): number {
+    const all = this.at(service, id);
+    const idle = this.#shared?.count(idleNameOf(service, id)).sum();
+    return all - (idle ?? this.#gate.idleAt(service, id));
   }
 
   /** The attempts that routes and selectors of the service have led to instances of others. */
@@ -56,4 +67,8 @@ export class InFlight<Instance extends LocalInstance> {
 
 function nameOf(service: ServiceKey, id: string): string {
   return `${service}/${id}`;
+}
+
+function idleNameOf(service: ServiceKey, id: string): string {
+  return `${service}/${id}/idle`;
 }

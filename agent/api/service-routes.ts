@@ -23,8 +23,6 @@ import {
 
 /** In place of an instance id: lets the agent choose one. */
 const CHOOSE_ID = "_";
-/** How long a program that deregisters waits for the requests that it has been sent. */
-const DEREGISTER_MS_MAX = 1_000;
 const REPORT = object({ message: plainText(256) });
 
 interface Sources extends ServiceSources {
@@ -113,8 +111,7 @@ async function deregister({ registrations, maintenance, clock }: Sources, { para
   const service = readServiceKey(params);
   const id = readInstanceId(params);
   const instance = await registrations.deregister(service, id);
-  // Its program stops next, and would break a connection on which a request has just been sent.
-  await maintenance.drained({ service, instance: id }, DEREGISTER_MS_MAX);
+  await maintenance.released(service, id);
   return localInstanceShape(instance, clock.now());
 }
 

@@ -4,7 +4,7 @@
  * receives no requests until the operator ends the maintenance.
  */
 import { GrapevineError } from "../../core/errors.ts";
-import { INSTANCES_PER_AGENT_MAX } from "../../core/limits.ts";
+import { DEREGISTER_MS_MAX, INSTANCES_PER_AGENT_MAX } from "../../core/limits.ts";
 import type { Clock } from "../../core/seams.ts";
 import type { Millis, ServiceKey } from "../../core/types.ts";
 import type { InstanceEntry } from "../../membership/directory/document.ts";
@@ -33,13 +33,17 @@ export interface MaintenanceOptions {
   ) => void;
   /** Requests in flight at an instance, or on the whole host. */
   readonly inFlight: (service: ServiceKey | null, instance: string | null) => number;
-  /** Resolves once the data threads know the instances offered last. */
-  readonly settled: () => Promise<void>;
+  /** Requests in flight at an instance, without idle streams. */
+  readonly active: (service: ServiceKey, instance: string) => number;
+  /** Resolves once the data threads know the instances offered last, or after the timeout. */
+  readonly settled: (timeoutMs: number) => Promise<void>;
 }
 
 type Place = Pick<OutOfService, "service" | "instance">;
 
 const DRAIN_CHECK_MS = 20;
+/** Idle streams do not end by themselves, so deregistering waits less for them. */
+const DEREGISTER_IDLE_MS = 1_000;
 
 export class Maintenance {
   readonly #options: MaintenanceOptions;
@@ -99,12 +103,27 @@ export class Maintenance {
   }
 
   /** Resolves once drained or after `timeoutMs`, with the number of requests still in flight. */
-  async drained({ service, instance }: Place, timeoutMs: number): Promise<number> {
-    const { clock, inFlight, settled } = this.#options;
+  drained({ service, instance }: Place, timeoutMs: number): Promise<number> {
+    return this.#untilNone(() => this.#options.inFlight(service, instance), timeoutMs);
+  }
+
+  /**
+   * Resolves once the program of a deregistered instance may stop. A server that stops resets the
+   * connections that it has not read yet, and only a response proves that it has read one.
+   */
+  async released(service: ServiceKey, instance: string): Promise<void> {
+    const { clock, inFlight, active } = this.#options;
+    const idleUntil = clock.now() + DEREGISTER_IDLE_MS;
+    const count = () => (clock.now() < idleUntil ? inFlight : active)(service, instance);
+    await this.#untilNone(count, DEREGISTER_MS_MAX);
+  }
+
+  async #untilNone(count: () => number, timeoutMs: number): Promise<number> {
+    const { clock, settled } = this.#options;
     const until = clock.now() + timeoutMs;
-    await settled();
+    await settled(timeoutMs);
     for (;;) {
-      const running = inFlight(service, instance);
+      const running = count();
       if (running === 0 || clock.now() >= until) return running;
       await new Promise<void>((resolve) => {
         clock.at((clock.now() + DRAIN_CHECK_MS) as Millis, resolve);

@@ -37,7 +37,7 @@ export interface DataPlane {
   breakerOf(instance: InstanceView): BreakerState;
   status(): ThreadsStatus;
   /** Resolves once all updates have taken effect, and the requests that are over have been reported. */
-  settled(): Promise<void>;
+  settled(timeoutMs?: number): Promise<void>;
   stop(): Promise<void>;
 }
 

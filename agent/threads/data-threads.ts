@@ -163,10 +163,10 @@ export class DataThreads implements DataPlane {
     return worstBreaker([own, ...(this.#reports?.breakersOf(instance) ?? [])]);
   }
 
-  /** A thread that does not respond is not waited for. */
-  async settled(): Promise<void> {
+  /** A thread that does not respond in time is not waited for. */
+  async settled(timeoutMs = SETTLED_MS_MAX): Promise<void> {
     const timeout = Promise.withResolvers<void>();
-    const timer = setTimeout(timeout.resolve, SETTLED_MS_MAX);
+    const timer = setTimeout(timeout.resolve, timeoutMs);
     await Promise.race([this.ask({ kind: "settle" }), timeout.promise]);
     clearTimeout(timer);
     // Their records are read after the turn in which they arrive.

@@ -71,6 +71,7 @@ export interface Wanted {
 /** Follows the attempts that a gate admits. A row is only valid during the call. */
 export interface GateWatcher<Instance> {
   onEnter?(attempt: Readonly<InboundAttemptRow<Instance>>): void;
+  onIdle?(attempt: Readonly<InboundAttemptRow<Instance>>): void;
   onEnd(attempt: Readonly<InboundAttemptRow<Instance>>): void;
 }
 
@@ -136,6 +137,11 @@ export class Gate<Instance extends LocalInstance> {
   /** Attempts in flight at one instance. */
   inFlightAt(service: ServiceKey, id: string): number {
     return this.#loads.get(instanceKey({ service, id }))?.running ?? 0;
+  }
+
+  /** Those of them that are idle streams. */
+  idleAt(service: ServiceKey, id: string): number {
+    return this.#loads.get(instanceKey({ service, id }))?.idle ?? 0;
   }
 
   /** Attempts in flight that a route or a selector of the service has led to other instances. */
@@ -231,6 +237,7 @@ export class Gate<Instance extends LocalInstance> {
     attempt.isIdle = true;
     attempt.load.idle += 1;
     this.#idleStreams += 1;
+    for (const watcher of this.#watchers) watcher.onIdle?.(attempt);
     if (!attempt.isChecked || attempt.status !== 0 || !isSending) return;
     attempt.isStreaming = true;
     this.#inboundPolicies.onStreaming(attempt, this.#options.clock.now());

@@ -23,6 +23,7 @@ export function hostIn(view: MeshView, inFlight = () => 0) {
       state: { maintenance: () => ({}), putMaintenance: async () => {} },
       offer: () => {},
       inFlight,
+      active: inFlight,
       settled: async () => {},
     }),
     trust: { refuseUncertified: () => {} },

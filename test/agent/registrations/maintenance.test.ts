@@ -22,7 +22,7 @@ const HOST = { service: null, instance: null };
 function start(disk: { reasons: Readonly<Record<string, string>> } = { reasons: {} }) {
   const clock = new VirtualClock();
   const offers: { marks: (string | undefined)[]; failing: readonly string[]; host?: string }[] = [];
-  const running = { count: 0 };
+  const running = { count: 0, idle: 0 };
   const maintenance = new Maintenance({
     clock,
     state: {
@@ -37,6 +37,7 @@ function start(disk: { reasons: Readonly<Record<string, string>> } = { reasons: 
     },
     settled: async () => {},
     inFlight: () => running.count,
+    active: () => running.count - running.idle,
   });
   return { clock, disk, maintenance, offers, running };
 }
@@ -120,5 +121,20 @@ describe("maintenance", () => {
     const late = maintenance.drained(HOST, 1_000);
     await clock.pass(1_100);
     expect(await late).toBe(1);
+  });
+});
+
+describe("a deregistered instance", () => {
+  it.each([
+    { what: "nothing", count: 0, idle: 0, waitMs: 0 },
+    { what: "idle streams", count: 2, idle: 2, waitMs: 1_000 },
+    { what: "a request that never ends", count: 2, idle: 1, waitMs: 5_000 },
+  ])("with $what in flight is released after $waitMs ms", async ({ count, idle, waitMs }) => {
+    const { clock, maintenance, running } = start();
+    Object.assign(running, { count, idle });
+    const startedAt = clock.now();
+    const releasedAt = maintenance.released(WEB, "one").then(() => clock.now());
+    await clock.pass(10_000);
+    expect((await releasedAt) - startedAt).toBe(waitMs);
   });
 });

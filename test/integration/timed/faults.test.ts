@@ -1,7 +1,9 @@
 /** Agents and instances that are killed, restart or leave, as seen by applications and members. */
+import { once } from "node:events";
 import * as http from "node:http";
+import * as net from "node:net";
 import { describe, expect, it } from "vitest";
-import { type AgentProcess, type Answer, Fleet, get } from "../../support/fleet.ts";
+import { type AgentProcess, type Answer, Fleet, get, request } from "../../support/fleet.ts";
 import { eventually, until } from "../../support/polling.ts";
 
 interface MemberRow {
@@ -221,6 +223,27 @@ describe("an instance that is deregistered", () => {
     await fleet.api(a, "DELETE", "/v1/services/default/web/one");
     expect(isAnswered).toBe(true);
     expect((await answer).text).toBe("ok");
+  });
+
+  it("loses no request that it is too busy to read within a second", async () => {
+    await using fleet = new Fleet();
+    const a = await fleet.agent("a");
+    await using listener = net.createServer({ pauseOnConnect: true }).listen(0, "127.0.0.1");
+    await once(listener, "listening");
+    const { port } = listener.address() as net.AddressInfo;
+    await fleet.api(a, "PUT", "/v1/services/default/web/one", { ports: [{ port }] });
+    const connected = once(listener, "connection");
+    const [host, proxyPort] = a.proxy.split(":");
+    const order = { method: "POST", path: "/", headers: { host: "web.mesh" }, body: "order" };
+    const answer = request({ host, port: proxyPort, ...order });
+    const [unread] = (await connected) as [net.Socket];
+    const server = http.createServer((_, response) => response.end("ok"));
+    const busy = setTimeout(() => server.emit("connection", unread.resume()), 2_000);
+    await fleet.api(a, "DELETE", "/v1/services/default/web/one");
+    clearTimeout(busy);
+    // A server that stops does this to the connections on which it has read nothing.
+    unread.destroy();
+    expect(await answer).toMatchObject({ status: 200, text: "ok" });
   });
 });
 
