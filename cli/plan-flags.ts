@@ -1,7 +1,8 @@
 /** Reads the plan from the command line: a file, or a profile with a seed. */
 import { randomInt } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { parseJson } from "../agent/api/json-body.ts";
+import { GENERATED_BYTES_MAX, readFileText } from "../agent/config/input-limits.ts";
 import { GrapevineError } from "../core/errors.ts";
 import { type Plan, parsePlan } from "../sim/plans/plan.ts";
 import { drawPlan, PROFILES } from "../sim/plans/profiles.ts";
@@ -52,14 +53,16 @@ export function choosePlan(
 
 /** `folder` is the working directory of the command. */
 export function readPlan(file: string, folder: string): Plan {
-  let text: string;
+  return parsePlan(readSimFile("plan", file, folder), file, (text) => parseJson(text, file));
+}
+
+export function readSimFile(what: "plan" | "trace", file: string, folder: string): string {
   try {
-    text = readFileSync(resolve(folder, file), "utf8");
-  } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw new GrapevineError("not_found", `cannot read the plan ${file}: ${why}`);
+    return readFileText(resolve(folder, file), GENERATED_BYTES_MAX);
+  } catch (cause) {
+    const code = cause instanceof GrapevineError ? "too_large" : "not_found";
+    throw new GrapevineError(code, `cannot read the ${what} ${file}: ${(cause as Error).message}`);
   }
-  return parsePlan(text, file);
 }
 
 /** Undefined if the flag is not given. */

@@ -17,13 +17,14 @@ type Line = Readonly<Record<string, unknown>>;
 
 /** `lines` is a trace as written by `sim run --trace`. Undefined if invalid. */
 export function replayData(lines: readonly string[]): string | undefined {
-  const [first, ...rest] = lines.filter((line) => line !== "");
+  const [first, ...rest] = lines.filter((line) => line.trim() !== "");
   const plan = upgradePlan(read(first)?.["plan"]);
   if (validatePlan(plan) !== undefined) return undefined;
   const all = rest.map(read).filter((line) => line !== undefined);
   const report = all.at(-1)?.["report"];
   let events = all.filter((event) => typeof event["kind"] === "string").map(upgradeEvent);
-  const dropped: string[] = [];
+  const damaged = rest.length - all.length;
+  const dropped = damaged === 0 ? [] : [`damaged lines (${damaged})`];
   for (const kind of DISPENSABLE) {
     if (events.length <= ENOUGH) break;
     events = events.filter((event) => event["kind"] !== kind);

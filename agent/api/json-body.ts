@@ -38,30 +38,30 @@ function decodeUtf8(bytes: Uint8Array): string {
   }
 }
 
-/** Parses JSON; throws `invalid_argument` with line and column. */
-export function parseJson(text: string): unknown {
+/** Parses JSON; throws `invalid_argument` with line and column. `subject` begins the message. */
+export function parseJson(text: string, subject = "the body"): unknown {
   const tooDeepAt = outlineJson(text)?.tooDeepAt;
-  if (tooDeepAt !== undefined) throw nestingError(text, tooDeepAt);
+  if (tooDeepAt !== undefined) throw nestingError(text, subject, tooDeepAt);
   try {
     return JSON.parse(text);
   } catch {
-    throw syntaxError(text, jsonErrorPosition(text));
+    throw syntaxError(text, subject, jsonErrorPosition(text));
   }
 }
 
 /** A syntax error up to the offending bracket is the more likely cause, and is reported instead. */
-function nestingError(text: string, tooDeepAt: number): ApiError {
+function nestingError(text: string, subject: string, tooDeepAt: number): ApiError {
   const position = jsonErrorPosition(text.slice(0, tooDeepAt + 1));
-  if (position <= tooDeepAt) return syntaxError(text, position);
+  if (position <= tooDeepAt) return syntaxError(text, subject, position);
   const place = placeOf(text, tooDeepAt);
-  const message = `the body is nested more than ${NESTING_MAX} levels deep at ${place}`;
+  const message = `${subject} is nested more than ${NESTING_MAX} levels deep at ${place}`;
   return new ApiError("invalid_argument", message);
 }
 
-function syntaxError(text: string, position: number): ApiError {
+function syntaxError(text: string, subject: string, position: number): ApiError {
   const found =
     position >= text.length ? "it ends too early" : `unexpected ${shown(text, position)}`;
-  const message = `the body is not valid JSON: ${found} at ${placeOf(text, position)}`;
+  const message = `${subject} is not valid JSON: ${found} at ${placeOf(text, position)}`;
   return new ApiError("invalid_argument", message);
 }
 
@@ -70,8 +70,12 @@ function placeOf(text: string, position: number): string {
   return `line ${before.length}, column ${(before.at(-1)?.length ?? 0) + 1}`;
 }
 
+/** Characters that look like a space, or like nothing, are shown by their number. */
 function shown(text: string, position: number): string {
-  return JSON.stringify(String.fromCodePoint(text.codePointAt(position) ?? 0));
+  const code = text.codePointAt(position) ?? 0;
+  const character = String.fromCodePoint(code);
+  if (!/[\p{Z}\p{Cf}]/u.test(character)) return JSON.stringify(character);
+  return `character U+${code.toString(16).toUpperCase().padStart(4, "0")}`;
 }
 
 const SPACE = /[ \t\n\r]*/y;

@@ -1,5 +1,6 @@
 /** `grapevine kubernetes ports`: lists the ports of pods that refuse plaintext. */
-import { buffer } from "node:stream/consumers";
+import { parseJson } from "../../agent/api/json-body.ts";
+import { GENERATED_BYTES_MAX, readStreamText } from "../../agent/config/input-limits.ts";
 import { keyOf } from "../../agent/kubernetes/objects.ts";
 import {
   invalidPolicies,
@@ -7,7 +8,6 @@ import {
   portMistakes,
   surveyPorts,
 } from "../../agent/kubernetes/port-survey.ts";
-import { decodeFileText } from "../../core/file-text.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { warn } from "../authority.ts";
 import { type Command, usageError } from "../command.ts";
@@ -36,9 +36,8 @@ export const command: Command = {
   ],
   examples: ["grapevine kubernetes ports --unlisted < objects.json"],
   async run(call) {
-    const text = call.terminal.interactive ? "" : decodeFileText(await buffer(process.stdin));
     const isUnlisted = (row: PortRow) => row.plaintext === "refused" && row.services.length === 0;
-    const objects = readObjects(text);
+    const objects = await readObjects(call.terminal.interactive);
     const leftOut = (key: string) =>
       `AccessPolicy ${key} is invalid and left out; its status says why, and whether a former version is in force`;
     warn(call, [...invalidPolicies(objects).map(keyOf).map(leftOut), ...portMistakes(objects)]);
@@ -50,14 +49,14 @@ export const command: Command = {
   },
 };
 
-function readObjects(text: string): Parameters<typeof surveyPorts>[0] {
+async function readObjects(isTerminal: boolean): Promise<Parameters<typeof surveyPorts>[0]> {
   const refuse = (why: string) => usageError(`${why}; pipe in the output of: ${SOURCE}`);
-  let list: unknown;
-  try {
-    list = JSON.parse(text);
-  } catch {
-    throw refuse("standard input is not JSON");
-  }
+  if (isTerminal) throw refuse("standard input is a terminal");
+  const list = await readStreamText(process.stdin, GENERATED_BYTES_MAX)
+    .then((text) => parseJson(text, "it"))
+    .catch((error: Error) => {
+      throw refuse(`standard input cannot be read: ${error.message}`);
+    });
   const items = isRecord(list) ? list["items"] : undefined;
   const isObject = (item: unknown) => isRecord(item) && isRecord(item["metadata"]);
   if (!Array.isArray(items) || !items.every(isObject)) {

@@ -1,11 +1,13 @@
 /** `grapevine sim replay`: turns a trace into an HTML page. */
-import { readFileSync, writeFileSync } from "node:fs";
-import { resolve } from "node:path";
+import { writeFileSync } from "node:fs";
+import { TOO_DEEP } from "../../agent/config/input-limits.ts";
+import { outlineJson } from "../../agent/config/json-stream.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { assemblePage } from "../../lab/replay/replay-page.ts";
 import { replayData } from "../../sim/replay.ts";
 import type { Command } from "../command.ts";
 import { outputFile, writing } from "../output-file.ts";
+import { readSimFile } from "../plan-flags.ts";
 
 export const command: Command = {
   path: ["sim", "replay"],
@@ -31,8 +33,7 @@ export const command: Command = {
     const source = positionals[0] as string;
     const file = values.one("out") as string;
     const path = outputFile("page", file, terminal.folder);
-    const lines = readTrace(source, terminal.folder).split("\n");
-    const data = replayData(lines);
+    const data = replayData(readTrace(source, terminal.folder));
     if (data === undefined) {
       throw new GrapevineError(
         "invalid_argument",
@@ -45,11 +46,12 @@ export const command: Command = {
   },
 };
 
-function readTrace(source: string, folder: string): string {
-  try {
-    return readFileSync(resolve(folder, source), "utf8");
-  } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw new GrapevineError("not_found", `cannot read the trace ${source}: ${why}`);
+function readTrace(source: string, folder: string): readonly string[] {
+  const lines = readSimFile("trace", source, folder).split("\n");
+  for (const [at, line] of lines.entries()) {
+    const offset = outlineJson(line)?.tooDeepAt;
+    if (offset === undefined) continue;
+    throw new GrapevineError("invalid_argument", `${source}:${at + 1}:${offset + 1}: ${TOO_DEEP}`);
   }
+  return lines;
 }

@@ -121,11 +121,12 @@ export function withoutWire({ wire: _, ...plan }: Plan): Plan {
 }
 
 /** Parses a plan; throws `invalid_argument` with the fault and its position. */
-export function parsePlan(text: string, source: string): Plan {
+export function parsePlan(text: string, source: string, parseJson = JSON.parse): Plan {
   let value: unknown;
   try {
-    value = upgradePlan(JSON.parse(text));
+    value = upgradePlan(parseJson(text));
   } catch (error) {
+    if (error instanceof GrapevineError) throw error;
     const why = error instanceof Error ? error.message : String(error);
     throw invalid(source, `it is not JSON: ${why}`);
   }

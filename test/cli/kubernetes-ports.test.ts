@@ -90,3 +90,10 @@ it("says what to pipe in", () => {
     stderr: expect.stringContaining("kubectl get namespaces,pods,services,accesspolicies"),
   });
 });
+
+it("names the place of nesting that is too deep", () => {
+  expect(run(`{"items": ${"[".repeat(200)}${"]".repeat(200)}}`)).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining("nested more than 128 levels deep at line 1, column 138"),
+  });
+});

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
@@ -59,6 +59,54 @@ describe("sim run", () => {
     expect((await sim("run absent.json")).err).toContain("cannot read the plan absent.json");
     expect((await sim("run failing.json --seed 3")).code).toBe(2);
     expect((await sim("replay absent -o x.html")).err).toContain("cannot read the trace absent");
+  });
+});
+
+describe("plans and traces", () => {
+  const plan = JSON.stringify(failing, null, 2);
+  const trace = `${JSON.stringify({ plan: failing })}\n{"kind":"healed","atMs":1}\n`;
+  const deep = `${"[".repeat(100_000)}${"]".repeat(100_000)}`;
+  const runOn = (command: string, content: string | Buffer) => {
+    writeFileSync(join(folder, "input"), content);
+    return sim(command);
+  };
+  const replayed = async (content: string | Buffer) => {
+    expect(await runOn("replay input -o input.html", content)).toMatchObject({ code: 0 });
+    const page = readFileSync(join(folder, "input.html"), "utf8");
+    const [, packed = ""] = /id="data">([^<]*)</.exec(page) ?? [];
+    return JSON.parse(gunzipSync(Buffer.from(packed, "base64")).toString());
+  };
+
+  it.each(["utf8", "utf16le"] as const)("are read as Windows saves them in %s", async (coding) => {
+    const saved = (text: string) => Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, coding);
+    const { hash } = JSON.parse((await runOn("run input --json", plan)).out);
+    expect(JSON.parse((await runOn("run input --json", saved(plan))).out)).toMatchObject({ hash });
+    expect(await replayed(saved(trace))).toEqual(await replayed(trace));
+  });
+
+  it.each([
+    ["run input", `{\n"events": ${deep}}`, "more than 128 levels deep at line 2, column 138"],
+    ["run input", '{\n\u00a0"seed": 1}', "unexpected character U+00A0 at line 2, column 1"],
+    ["replay input -o x", `${trace}junk\n{"kind":"x","a":${deep}}`, "input:4:144: lists and maps"],
+  ])("are refused with the place of a mistake (%#)", async (command, content, message) => {
+    expect((await runOn(command, content)).err).toContain(message);
+  });
+
+  it.each(["run", "shrink", "replay -o x"])("are refused by %s above 512 MiB", async (command) => {
+    writeFileSync(join(folder, "large"), "");
+    truncateSync(join(folder, "large"), 512 * 2 ** 20 + 1);
+    expect((await sim(`${command} large`)).err).toContain("large: it is larger than 512 MiB");
+  });
+
+  it("may be larger than files of policies", async () => {
+    const { out } = await runOn("run input --json", plan.padEnd(17 * 2 ** 20));
+    expect(JSON.parse(out)).toMatchObject({ seed: 1 });
+  });
+
+  it("lose no line without a remark on the page", async () => {
+    expect(await replayed(`${trace}{"kind":"hea`)).toMatchObject({
+      dropped: ["damaged lines (1)"],
+    });
   });
 });
 

@@ -8,7 +8,6 @@ import {
   fstatSync,
   fsyncSync,
   openSync,
-  readFileSync,
   renameSync,
   rmSync,
   writeFileSync,
@@ -17,6 +16,7 @@ import { dirname } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
 import { decodeFileText } from "../../core/file-text.ts";
 import { isRecord } from "../../core/trust/fields.ts";
+import { readAtMost } from "../read-at-most.ts";
 
 /** Room for the certificates of the largest mesh; prevents a wrong path from filling memory. */
 const IDENTITY_FILE_BYTES_MAX = 32 * 1024 * 1024;
@@ -57,12 +57,13 @@ export function readSecretFile(path: string, remedy: string): ReadFile {
     );
   }
   try {
-    const { mode, size } = fstatSync(file);
-    if (size > IDENTITY_FILE_BYTES_MAX) throw invalid(path, "it is too large", remedy);
+    const { mode } = fstatSync(file);
+    const bytes = readAtMost(file, IDENTITY_FILE_BYTES_MAX);
+    if (bytes === undefined) throw invalid(path, "it is larger than 32 MiB", remedy);
     const open = process.platform !== "win32" && (mode & 0o077) !== 0;
     const octal = (mode & 0o777).toString(8).padStart(4, "0");
     return {
-      bytes: readFileSync(file),
+      bytes,
       warning: open
         ? `${path} contains a private key but has mode ${octal}; run: chmod 600 ${path}`
         : undefined,

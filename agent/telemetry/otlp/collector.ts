@@ -1,7 +1,8 @@
 /** An OpenTelemetry collector, independent of the protocol. */
-import { readFile } from "node:fs/promises";
+import { createReadStream } from "node:fs";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
+import { readStreamText } from "../../config/input-limits.ts";
 import type { Signal, TlsFiles } from "../../config/otlp-endpoint.ts";
 import { VERSION } from "../../version.ts";
 
@@ -31,11 +32,16 @@ export interface Collector {
 /** Runs outside the event loop. */
 export const compress: (bytes: Buffer) => Promise<Buffer> = promisify(gzip);
 
-export type TlsOptions = { readonly [Name in keyof TlsFiles]: Buffer };
+export type TlsOptions = { readonly [Name in keyof TlsFiles]: string };
 
 /** Called again after each failure, so that renewed certificates take effect without a restart. */
 export async function readTls(files: TlsFiles): Promise<TlsOptions> {
-  const read = Object.entries(files).map(async ([name, path]) => [name, await readFile(path)]);
+  const read = Object.entries(files).map(async ([name, path]) => {
+    const text = await readStreamText(createReadStream(path)).catch((error: Error) => {
+      throw new Error(`cannot read ${path}: ${error.message}`);
+    });
+    return [name, text];
+  });
   return Object.fromEntries(await Promise.all(read));
 }
 

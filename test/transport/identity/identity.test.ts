@@ -185,6 +185,10 @@ describe("an authority", () => {
 });
 
 describe("an invalid identity is reported:", () => {
+  it("without an end", () => {
+    expect(failure(() => loadIdentity("/dev/zero")).message).toMatch(/larger than 32 MiB/);
+  });
+
   it("missing, malformed, truncated, of another kind", () => {
     const path = join(dir, "web.id");
     expect(failure(() => loadIdentity(path)).short).toBe("identity_missing");
