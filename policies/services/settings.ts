@@ -14,6 +14,7 @@ import { conforms } from "../../core/schema/schema.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { durationMs } from "../documents/duration.ts";
 import { OWN_GROUP } from "../documents/kind-schema.ts";
+import { compareAge } from "../documents/policy-index.ts";
 import type { ServicePolicySpec } from "../documents/service-policies.ts";
 import { SERVICE_POLICY_SCHEMA } from "../documents/service-policies.ts";
 import { targetsOf } from "../documents/targets.ts";
@@ -84,11 +85,6 @@ function overlay<Settings extends object>(
 
 function isServicePolicy({ group, kind }: PolicyDocument): boolean {
   return group === OWN_GROUP && kind === "ServicePolicy";
-}
-
-export function compareAge(one: PolicyDocument, other: PolicyDocument): number {
-  if (one.createdAt !== other.createdAt) return one.createdAt - other.createdAt;
-  return `${one.namespace}/${one.name}` < `${other.namespace}/${other.name}` ? -1 : 1;
 }
 
 /**

@@ -4,9 +4,8 @@ import type { ServiceKey } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
 import { type Condition, dated } from "../documents/condition.ts";
 import { EXTERNAL_HOST_KIND } from "../documents/external-hosts.ts";
-import { groupedBy } from "../documents/policy-index.ts";
+import { compareAge, groupedBy } from "../documents/policy-index.ts";
 import { ACTOR_KIND, targetOf, targetRefsOf, targetsOf } from "../documents/targets.ts";
-import { compareAge } from "./settings.ts";
 
 const CONTROLLER = "grapevine.dev/mesh";
 
