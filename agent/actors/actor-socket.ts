@@ -135,11 +135,6 @@ export class ActorSocket {
     this.#pending.failAll(() => new GrapevineError("link_reset", why));
   }
 
-  /** Pending calls of both ends. */
-  get inFlight(): number {
-    return this.#pending.size + this.#answering;
-  }
-
   #refusal(): GrapevineError | undefined {
     if (this.#isOver) return new GrapevineError("unreachable", "the connection is closed");
     if (this.#pending.size >= CALLS_MAX) {

@@ -41,10 +41,6 @@ export class Seeds {
     this.#byAddress.delete(address);
   }
 
-  has(address: string): boolean {
-    return this.#byAddress.has(address);
-  }
-
   onConnected(address: string, peer: NodeId): void {
     const seed = this.#byAddress.get(address);
     if (seed === undefined) return;
