@@ -3,7 +3,7 @@
  * service whose port the same process listens on. A hint for people, never used for authorization: it
  * needs root or the same user, and knows only connections that are still open. Linux only.
  */
-import { readdir, readlink } from "node:fs/promises";
+import { ProcReader } from "./proc-reader.ts";
 import { readSockets, type SocketRow } from "./socket-table.ts";
 
 /** A scan takes about 20 ms with 1,000 sockets on the host, and may use 1% of the time. */
@@ -31,6 +31,7 @@ export class SocketOwners {
   /** Services by the ports of this host on which their instances listen. */
   readonly #listeners: () => ReadonlyMap<number, string>;
   readonly #now: () => number;
+  readonly #proc: ProcReader;
   readonly #owners = new Map<number, Owner>();
   /** Processes that are instances, for the ports that were looked for. */
   #processes: ReadonlyMap<string, string> = new Map();
@@ -42,6 +43,7 @@ export class SocketOwners {
   constructor(listeners: () => ReadonlyMap<number, string>, now: () => number) {
     this.#listeners = listeners;
     this.#now = now;
+    this.#proc = new ProcReader(now);
   }
 
   /** The owner of a client port on this host; undefined if a look is needed. */
@@ -73,14 +75,14 @@ export class SocketOwners {
     const services = this.#listeners();
     const found = new Map<number, string>();
     if (services.size === 0) return found;
-    const rows = await readSockets((port, isListening) =>
+    const rows = await readSockets(this.#proc, (port, isListening) =>
       (isListening ? services : ports).has(port),
     );
     await this.#findProcesses(services, rows);
     const wanted = new Map(
       rows.filter((row) => !row.isListening).map((row) => [row.inode, row.port]),
     );
-    for await (const [pid, inodes] of socketsOfAll([...this.#processes.keys()])) {
+    for await (const [pid, inodes] of socketsOfAll(this.#proc, [...this.#processes.keys()])) {
       const service = this.#processes.get(pid);
       for (const inode of inodes) {
         const port = wanted.get(inode);
@@ -102,34 +104,39 @@ export class SocketOwners {
     }
     const seen = [...listening.keys()].sort().join();
     if (seen === this.#portsSeen) return;
-    this.#portsSeen = seen;
     const processes = new Map<string, string>();
-    const pids = (await readdir("/proc")).filter((name) => /^\d+$/.test(name));
-    for await (const [pid, inodes] of socketsOfAll(pids)) {
+    const pids = (await this.#proc.list("/proc")).filter((name) => /^\d+$/.test(name));
+    for await (const [pid, inodes] of socketsOfAll(this.#proc, pids)) {
       for (const inode of inodes) {
         const service = listening.get(inode);
         if (service !== undefined) processes.set(pid, service);
       }
     }
     this.#processes = processes;
+    this.#portsSeen = seen;
   }
 }
 
-async function* socketsOfAll(pids: readonly string[]): AsyncIterable<[string, string[]]> {
+async function* socketsOfAll(
+  proc: ProcReader,
+  pids: readonly string[],
+): AsyncIterable<[string, string[]]> {
   for (let at = 0; at < pids.length; at += BATCH) {
     const batch = pids.slice(at, at + BATCH);
-    const read = batch.map(async (pid): Promise<[string, string[]]> => [pid, await socketsOf(pid)]);
+    const read = batch.map(
+      async (pid): Promise<[string, string[]]> => [pid, await socketsOf(proc, pid)],
+    );
     yield* await Promise.all(read);
   }
 }
 
 /** Inodes of the sockets of a process; none if it has ended, or belongs to another user. */
-async function socketsOf(pid: string): Promise<string[]> {
+async function socketsOf(proc: ProcReader, pid: string): Promise<string[]> {
   const folder = `/proc/${pid}/fd`;
-  const descriptors = await readdir(folder).catch(() => []);
+  const descriptors = await proc.list(folder).catch(() => []);
   if (descriptors.length > DESCRIPTORS_MAX) return [];
   const links = await Promise.all(
-    descriptors.map((descriptor) => readlink(`${folder}/${descriptor}`).catch(() => "")),
+    descriptors.map((descriptor) => proc.readLink(`${folder}/${descriptor}`).catch(() => "")),
   );
   return links.flatMap((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1] ?? []);
 }

@@ -2,7 +2,8 @@
  * The TCP sockets of this host, from /proc. A busy host lists megabytes of them, so the table is read piece by piece:
  * as a whole, it would take tens of megabytes and hold up requests.
  */
-import { open } from "node:fs/promises";
+import { closeSync, existsSync, openSync } from "node:fs";
+import type { ProcReader } from "./proc-reader.ts";
 
 const FILES = ["/proc/net/tcp", "/proc/net/tcp6"];
 /** The kernel returns about a page at a time. */
@@ -18,11 +19,12 @@ export interface SocketRow {
 }
 
 export async function readSockets(
+  proc: ProcReader,
   isWanted: (port: number, isListening: boolean) => boolean,
 ): Promise<SocketRow[]> {
   const rows: SocketRow[] = [];
   for (const file of FILES) {
-    for await (const lines of linesOf(file)) {
+    for await (const lines of linesOf(proc, file)) {
       for (const [, digits = "", state, inode = "0"] of lines.matchAll(ROW)) {
         const port = Number.parseInt(digits, 16);
         const isListening = state === LISTENING;
@@ -35,14 +37,14 @@ export async function readSockets(
 }
 
 /** Yields several whole lines at a time; none if the file is missing, as it is without IPv6. */
-async function* linesOf(path: string): AsyncIterable<string> {
-  const file = await open(path).catch(() => undefined);
-  if (file === undefined) return;
+async function* linesOf(proc: ProcReader, path: string): AsyncIterable<string> {
+  if (!existsSync(path)) return;
+  const file = openSync(path, "r");
   try {
     const piece = Buffer.allocUnsafe(PIECE_BYTES);
     let rest = "";
     for (;;) {
-      const { bytesRead } = await file.read(piece);
+      const bytesRead = await proc.read(file, piece);
       if (bytesRead === 0) return;
       const text = rest + piece.toString("latin1", 0, bytesRead);
       const end = text.lastIndexOf("\n") + 1;
@@ -50,6 +52,6 @@ async function* linesOf(path: string): AsyncIterable<string> {
       yield text.slice(0, end);
     }
   } finally {
-    await file.close();
+    closeSync(file);
   }
 }

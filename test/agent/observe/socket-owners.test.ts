@@ -1,4 +1,6 @@
-import { expect, it } from "vitest";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { expect, it, onTestFinished } from "vitest";
 import { SocketOwners } from "../../../agent/observe/socket-owners.ts";
 
 /** Looks again as soon as that is allowed. Returns when the looks began. */
@@ -29,3 +31,41 @@ it("spends 1% of the time on looks, but is never late for the history", async ()
   const long = await looksOf(200, 3);
   expect(long).toEqual([0, 3_200, 6_400]);
 });
+
+it.runIf(process.platform === "linux")(
+  "finds a caller among 2,000 sockets in time, although a turn of the event loop takes 100 ms",
+  async () => {
+    const sockets: Socket[] = [];
+    const server = createServer((socket) => socket.on("error", () => {})).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const { port } = server.address() as AddressInfo;
+    let now = 0;
+    let turn: NodeJS.Immediate | undefined;
+    onTestFinished(() => {
+      clearImmediate(turn);
+      for (const socket of sockets) socket.resetAndDestroy();
+      server.close();
+    });
+    while (sockets.length < 1_000) {
+      const socket = connect(port, "127.0.0.1");
+      sockets.push(socket);
+      await Promise.all([once(socket, "connect"), once(server, "connection")]);
+    }
+    const starve = () => {
+      // Long enough for a read in the thread pool to end within one turn.
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 25);
+      now += 100;
+      turn = setImmediate(starve);
+    };
+    turn = setImmediate(starve);
+    const owners = new SocketOwners(
+      () => new Map([[port, "default/orders"]]),
+      () => now,
+    );
+    const caller = sockets[0]?.localPort as number;
+    await owners.look(new Set([caller]));
+    expect(owners.ownerOf(caller)?.service).toBe("default/orders");
+    // Requests wait 6 s for their caller, and the rest before a look takes up to 3 s of that.
+    expect(now).toBeLessThan(3_000);
+  },
+);
