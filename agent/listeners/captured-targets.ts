@@ -40,7 +40,7 @@ export type CaptureUpdate =
   | { readonly kind: "captureNames"; readonly names: readonly (readonly [string, MeshTarget])[] };
 
 /** A port scan must not fill the memory. */
-const NAMED_MODES_MAX = 16_384;
+const NAMED_CALLS_MAX = 16_384;
 
 /** Open connections share it, and so follow a change of the address's destination. */
 interface KnownCall extends CapturedCall {
@@ -57,15 +57,15 @@ export class CapturedTargets {
   readonly #targets = new Map<string, KnownCall>();
   #updates = 0;
   #names = new Map<string, MeshTarget>();
-  /** Connections to one destination share their mode, and with it what the router has learnt about it. */
-  readonly #namedModes = new Map<string, FixedMode>();
+  /** Connections to one destination share their call, and with it what the listener and the router keep for it. */
+  readonly #namedCalls = new Map<string, CapturedCall>();
 
   learn(update: CaptureUpdate): void {
     if (update.kind === "captureTargets") {
       this.#replaceTargets(update.targets);
       return;
     }
-    this.#namedModes.clear();
+    this.#namedCalls.clear();
     this.#names = new Map();
     for (const [address, target] of update.names) {
       this.#names.set(address, target).set(ipv6AddressOfName(address), target);
@@ -77,19 +77,15 @@ export class CapturedTargets {
     const key = `${host} ${port}`;
     const named = this.#names.get(host);
     if (named === undefined) return this.#targets.get(key);
-    let mode = this.#namedModes.get(key);
-    if (mode === undefined) {
-      if (this.#namedModes.size >= NAMED_MODES_MAX) this.#namedModes.clear();
-      mode = {
-        kind: "service",
-        service: named.service,
-        instance: named.instance,
-        port,
-        refusesPages,
-      };
-      this.#namedModes.set(key, mode);
-    }
-    return { mode, isHttp: protocolAt(view.services.get(named.service), port) !== "tcp" };
+    const { service, instance } = named;
+    const isHttp = protocolAt(view.services.get(service), port) !== "tcp";
+    const known = this.#namedCalls.get(key);
+    if (known?.isHttp === isHttp) return known;
+    if (this.#namedCalls.size >= NAMED_CALLS_MAX) this.#namedCalls.clear();
+    const mode: FixedMode = { kind: "service", service, instance, port, refusesPages };
+    const call = { mode, isHttp };
+    this.#namedCalls.set(key, call);
+    return call;
   }
 
   /** Targets that stay keep their mode. */

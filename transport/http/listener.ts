@@ -109,13 +109,13 @@ export interface TcpListenerOptions extends ListenerOptions {
 export interface CapturedCall {
   readonly mode: FixedMode;
   readonly isHttp: boolean;
-  /** The address that was dialled leads there no more. */
+  /** The address that was dialled leads there no more. Undefined if that cannot happen. */
   readonly isOver?: boolean;
 }
 
 export interface CaptureListenerOptions extends ListenerOptions {
   readonly user: ProxyUser | undefined;
-  /** What the client has dialled; undefined resets the connection. */
+  /** What the client has dialled, as one object for each destination; undefined resets the connection. */
   readonly callOf: (socket: AcceptedSocket) => CapturedCall | undefined;
   /** Takes a callback for when calls are over, for as long as the listener has connections. */
   readonly watchers?: Set<() => void>;
@@ -205,15 +205,19 @@ export function createCaptureListener(options: CaptureListenerOptions): Promise<
       return;
     }
     const { mode, isHttp } = call;
-    const context =
-      contexts.get(call) ?? contextOf(call, server.context(options, mode), { user, onClosed });
-    contexts.set(call, context);
+    let context = contexts.get(call);
+    if (context === undefined) {
+      context = contextOf(call, server.context(options, mode), { user, onClosed });
+      contexts.set(call, context);
+    }
     const client = isHttp
       ? new Http1Downstream(requests, context)
       : new TcpDownstream(requests, context, mode);
     server.add(client);
-    calls.set(client, call);
-    watchers?.add(closeEnded);
+    if (call.isOver !== undefined) {
+      calls.set(client, call);
+      watchers?.add(closeEnded);
+    }
     client.attach(acceptConn(socket, client));
   });
   return server.listen(options.host, options.port);

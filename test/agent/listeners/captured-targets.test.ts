@@ -4,6 +4,7 @@ import { destinationOf } from "../../../core/outbound/destination.ts";
 import type { ServiceKey } from "../../../core/types.ts";
 import type { MeshView } from "../../../core/view.ts";
 import type { CapturedCall } from "../../../transport/http/listener.ts";
+import { instanceView, memberView, meshView } from "../views.ts";
 
 function target(address: string, name: string): CaptureTarget {
   return { address, port: 80, service: `shop/${name}` as ServiceKey, isHttp: true };
@@ -36,4 +37,22 @@ it("lets open connections follow their address, and tells them when it leads now
   request();
   learn();
   expect(seen).toEqual(["db-0a", "db-0b", "over"]);
+});
+
+it("gives all connections to a name one call, until its protocol changes", () => {
+  const known = new CapturedTargets();
+  const service = "default/db" as ServiceKey;
+  known.learn({ kind: "captureNames", names: [["198.18.0.2", { service, instance: undefined }]] });
+  const find = (protocol: "http" | "tcp") => {
+    const instances = [instanceView("db", "db-1", "a", { protocol })];
+    return known.find(
+      { host: "198.18.0.2", port: 80 },
+      meshView({ members: [memberView("a")], instances }),
+      false,
+    );
+  };
+  const first = find("http");
+  expect(first).toMatchObject({ isHttp: true, mode: { service } });
+  expect(find("http")).toBe(first);
+  expect(find("tcp")).toMatchObject({ isHttp: false, mode: { service } });
 });
