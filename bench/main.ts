@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- NAME [--json] [--rounds N] [--seconds S] [--minutes M] [--only PART] [--nodes N]`: runs one
+ * `npm run bench -- NAME [COMMIT] [--json] [--rounds N] [--seconds S] [--minutes M] [--only PART] [--nodes N]`: runs one
  * benchmark and prints the results. With --json, standard output is a single JSON value; progress
  * goes to standard error. A benchmark documents the parts that it can measure separately.
  */
@@ -14,6 +14,7 @@ interface Bench {
 }
 
 const BENCHES: Readonly<Record<string, () => Promise<Bench>>> = {
+  compare: () => import("./compare/bench.ts"),
   http: () => import("./http/bench.ts"),
   capture: () => import("./capture/bench.ts"),
   shapes: () => import("./shapes/bench.ts"),
@@ -48,6 +49,7 @@ const BENCHES: Readonly<Record<string, () => Promise<Bench>>> = {
 };
 
 const USAGE = `usage: npm run bench -- NAME [--json] [--rounds N] [--seconds S] [--minutes M] [--only PART] [--nodes N]
+       npm run bench -- compare [COMMIT] [--json] [--rounds N] [--seconds S] [--only CASE,...]
 NAME is one of: ${Object.keys(BENCHES).join(", ")}
 `;
 
@@ -70,14 +72,16 @@ function readArguments() {
       nodes: { type: "string" },
     },
   });
-  const [name = ""] = positionals;
+  const [name = "", commit] = positionals;
   const load = Object.hasOwn(BENCHES, name) ? BENCHES[name] : undefined;
-  if (load === undefined || positionals.length !== 1) throw new Error("which benchmark?");
+  const wordsMax = name === "compare" ? 2 : 1;
+  if (load === undefined || positionals.length > wordsMax) throw new Error("which benchmark?");
   const rounds = positive(values.rounds, "--rounds");
   const nodes = positive(values.nodes, "--nodes");
   return {
     name,
     load,
+    commit,
     json: values.json,
     rounds: rounds === undefined ? undefined : Math.ceil(rounds),
     seconds: positive(values.seconds, "--seconds"),
@@ -101,8 +105,8 @@ async function main(): Promise<number> {
   const removeCommand = await bundleCommand();
   // Later, because it decides then which agents to run.
   const { run } = await wanted.load();
-  const { rounds, seconds, minutes, only, nodes } = wanted;
-  const options: BenchOptions = { rounds, seconds, minutes, only, nodes, progress };
+  const { rounds, seconds, minutes, only, nodes, commit } = wanted;
+  const options: BenchOptions = { rounds, seconds, minutes, only, nodes, commit, progress };
   const { versions, ...findings } = await run(options).finally(removeCommand);
   const report: Report = { bench: wanted.name, machine: { ...machine, versions }, ...findings };
   process.stdout.write(wanted.json ? `${JSON.stringify(report)}\n` : formatReport(report));

@@ -1,6 +1,7 @@
 /** The benchmark's actors: one echoes its payload, as every subject does, and one counts. */
-import { defineActor } from "../../index.ts";
+
 import { marked } from "../rpc/caller.ts";
+import { defineActor } from "./sdk.ts";
 
 export const Echo = defineActor("echo", () => ({
   echo: async (payload: Uint8Array): Promise<Uint8Array> => marked(payload),

@@ -1,8 +1,9 @@
 /** Actor calls through agents; host and caller find their agents through $GRAPEVINE_SOCKET. */
-import { connect } from "../../index.ts";
+
 import { until } from "../../test/support/polling.ts";
 import type { Caller, RpcPeer } from "../rpc/caller.ts";
 import { Echo, echoCaller } from "./echo.ts";
+import { connect } from "./sdk.ts";
 
 export const peer: RpcPeer = {
   async serve() {

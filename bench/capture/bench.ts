@@ -10,8 +10,8 @@ import { Measurements } from "../harness/report.ts";
 import { inTurn } from "../harness/rounds.ts";
 import { PATH_PREFIX, VARIANTS } from "../http/bodies.ts";
 
-const DEFAULT_ROUNDS = 7;
-const DEFAULT_SECONDS = 2;
+const DEFAULT_ROUNDS = 40;
+const DEFAULT_SECONDS = 1;
 const WARM_UP_SECONDS = 4;
 const PATH = `${PATH_PREFIX}${VARIANTS[0]}`;
 const SERVICE = new URL("../http/service.ts", import.meta.url);
@@ -65,7 +65,7 @@ export async function run(options: BenchOptions): Promise<Outcome> {
     }
   }
   const versions = { podman: versionOf("podman", "--version") };
-  return { rows: measurements.rows(), skipped: [], versions, notes: NOTES };
+  return { rows: measurements.rows(), skipped: [], versions, notes: NOTES, layout: "ratios" };
 }
 
 /** Returns the processes whose time counts. */

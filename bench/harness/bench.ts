@@ -12,6 +12,8 @@ export interface BenchOptions {
   readonly only: string | undefined;
   /** Size of the subject, for benchmarks that have one. */
   readonly nodes: number | undefined;
+  /** The version to compare with. */
+  readonly commit?: string | undefined;
   /** Reports progress to the user. */
   progress(text: string): void;
 }

@@ -4,7 +4,11 @@
  * are interleaved, and a ratio is the median of the ratios per round, so that temporary load on the
  * machine affects all of them equally.
  */
+import { type Estimate, estimate } from "./estimate.ts";
 import type { Machine } from "./machine.ts";
+
+/** A smaller difference counts as none. */
+const SAME_PERCENT = 3;
 
 export interface Row {
   readonly subject: string;
@@ -20,6 +24,8 @@ export interface Row {
   readonly cpuUsPerOp: number | null;
   /** The ratio of this subject's value to that of each other subject. */
   readonly ratios: Readonly<Record<string, number>>;
+  /** The same with confidence intervals. */
+  readonly estimates: Readonly<Record<string, Estimate>>;
 }
 
 export interface Skipped {
@@ -33,6 +39,8 @@ export interface Findings {
   readonly skipped: readonly Skipped[];
   /** How it was measured: one line for each thing that readers must know. */
   readonly notes: readonly string[];
+  /** "ratios": one line for each case, with the estimates of the first subject. */
+  readonly layout?: "ratios";
 }
 
 export interface Report extends Findings {
@@ -84,7 +92,10 @@ export class Measurements {
         max: rounded(Math.max(...rounds)),
         cpuUsPerOp: cpu.length === 0 ? null : rounded(median(cpu)),
         ratios: Object.fromEntries(
-          others.map((other) => [other.subject, rounded(ratio(rounds, other.rounds))]),
+          others.map((other) => [other.subject, rounded(median(ratiosOf(rounds, other.rounds)))]),
+        ),
+        estimates: Object.fromEntries(
+          others.map((other) => [other.subject, estimate(ratiosOf(rounds, other.rounds))]),
         ),
       };
     });
@@ -99,11 +110,11 @@ export function median(values: readonly number[]): number {
   return ((sorted[middle - 1] as number) + (sorted[middle] as number)) / 2;
 }
 
-function ratio(ours: readonly number[], theirs: readonly number[]): number {
+function ratiosOf(ours: readonly number[], theirs: readonly number[]): number[] {
   const both = Math.min(ours.length, theirs.length);
   const pairs = ours.slice(0, both).map((value, at) => [value, theirs[at] as number] as const);
   // Two zeros are equal.
-  return median(pairs.map(([our, their]) => (our === their ? 1 : our / their)));
+  return pairs.map(([our, their]) => (our === their ? 1 : our / their));
 }
 
 /** Four significant digits; such measurements are not more precise. */
@@ -120,15 +131,46 @@ export function formatReport(report: Report): string {
     ...Object.entries(machine.versions).map(([name, version]) => `${name}: ${version}`),
     ...notes,
   ];
+  lines.push(...(report.layout === "ratios" ? ratioTable(rows) : caseTables(rows)));
+  if (skipped.length > 0) lines.push("");
+  for (const { subject, why } of skipped) lines.push(`skipped ${subject}: ${why}`);
+  return `${lines.join("\n")}\n`;
+}
+
+function caseTables(rows: readonly Row[]): string[] {
+  const lines: string[] = [];
   const groups = [...Map.groupBy(rows, ({ case: name, unit }) => `${name} [${unit}]`)];
   const alone = groups.filter(([, group]) => group.length === 1).map(([, group]) => group);
   if (alone.length > 0) lines.push("", ...aloneTable(alone.flat()));
   for (const [title, group] of groups) {
     if (group.length > 1) lines.push("", ...comparison(title, group, rows[0]?.subject ?? ""));
   }
-  if (skipped.length > 0) lines.push("");
-  for (const { subject, why } of skipped) lines.push(`skipped ${subject}: ${why}`);
-  return `${lines.join("\n")}\n`;
+  return lines;
+}
+
+function ratioTable(rows: readonly Row[]): string[] {
+  const [own = "", ...others] = new Set(rows.map(({ subject }) => subject));
+  const table = rows
+    .filter(({ subject }) => subject === own)
+    .map((row) => [
+      row.case,
+      `${figure(row.median)} ${row.unit}`,
+      ...others.map((other) => estimateText(row.estimates[other], row.better)),
+    ]);
+  const legend = `${own} / each other subject, with the 95% confidence interval; "same": within ${SAME_PERCENT}%`;
+  return ["", ...aligned([["case", own, ...others], ...table]), "", legend];
+}
+
+function estimateText(found: Estimate | undefined, better: Row["better"]): string {
+  if (found === undefined) return "";
+  const [ratio, low, high] = [found.ratio, found.low, found.high].map((each) => each.toFixed(2));
+  return `${ratio} (${low}-${high}) ${verdictOf(found, better).padEnd("unsure".length)}`;
+}
+
+export function verdictOf({ ratio, low, high }: Estimate, better: Row["better"]): string {
+  if (Math.abs(ratio - 1) * 100 <= SAME_PERCENT) return "same";
+  if (low <= 1 && high >= 1) return "unsure";
+  return ratio > 1 === (better === "higher") ? "better" : "worse";
 }
 
 /** Results without a peer to compare with. */

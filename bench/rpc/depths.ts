@@ -5,7 +5,7 @@ import { Measurements, type Row } from "../harness/report.ts";
 import { inTurn } from "../harness/rounds.ts";
 import type { RpcSubject } from "./subjects.ts";
 
-const DEPTHS = [1, 16, 128];
+export const DEPTHS = [1, 16, 128];
 const DEFAULT_ROUNDS = 5;
 const DEFAULT_SECONDS = 1.5;
 const WARM_UP_MS = 100;

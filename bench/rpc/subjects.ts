@@ -67,7 +67,7 @@ export async function startOthers(
 }
 
 /** Read from disk, because many packages do not export their manifest. */
-function packageVersion(name: string): string | undefined {
+export function packageVersion(name: string): string | undefined {
   try {
     const path = new URL(`../../node_modules/${name}/package.json`, import.meta.url);
     const manifest: unknown = JSON.parse(readFileSync(path, "utf8"));

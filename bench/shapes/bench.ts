@@ -10,25 +10,25 @@ import { cpuMicros, Workplace } from "../harness/processes.ts";
 import type { Pair } from "../harness/proxy-pair.ts";
 import { Measurements } from "../harness/report.ts";
 import { inTurn } from "../harness/rounds.ts";
-import { HTTP2_CONNECTIONS, IN_FLIGHT, SHAPES, type Shape, sendLoad } from "./load.ts";
-import { type Subject, startGrapevine, startHaproxy, startNginx } from "./subjects.ts";
+import {
+  HTTP2_CONNECTIONS,
+  IN_FLIGHT,
+  missingPrograms,
+  SHAPES,
+  type Shape,
+  sendLoad,
+} from "./load.ts";
+import { pairFor, startGrapevine, startHaproxy, startNginx } from "./subjects.ts";
 
 const DEFAULT_ROUNDS = 5;
 const DEFAULT_SECONDS = 2;
 /** For each shape. V8 needs longer than HAProxy, which only has to connect. */
 const WARM_UP_SECONDS = 7;
 const PEER_WARM_UP_SECONDS = 2;
-/** Debian's packages of the programs. */
-const PACKAGES = { nginx: "nginx", haproxy: "haproxy", wrk: "wrk", h2load: "nghttp2-client" };
 
 export async function run(options: BenchOptions): Promise<Outcome> {
   const shapes = selectShapes(options.only);
-  const skipped = Object.entries(PACKAGES)
-    .filter(([program]) => findProgram(program) === undefined)
-    .map(([program, name]) => ({
-      subject: "all shapes",
-      why: `${program} is not installed: apt-get install ${name}`,
-    }));
+  const skipped = missingPrograms();
   if (skipped.length > 0) return { rows: [], skipped, versions: {}, notes: [] };
   const [nginx, haproxy] = [findProgram("nginx") as string, findProgram("haproxy") as string];
   await using place = new Workplace();
@@ -61,10 +61,6 @@ function selectShapes(only: string | undefined): readonly Shape[] {
   throw new Error(`--only must be one of ${SHAPES.map(({ id }) => id).join(", ")}, not ${only}`);
 }
 
-function pairFor({ isSecure }: Shape, { plain, secure }: Subject): Pair {
-  return isSecure ? secure : plain;
-}
-
 async function measure(
   measurements: Measurements,
   shape: Shape,
@@ -72,10 +68,11 @@ async function measure(
   seconds: number,
 ): Promise<void> {
   let before = 0;
-  const completed = await sendLoad(shape, port, seconds, () => {
-    before = cpuMicros(pids);
+  const completed = await sendLoad(shape, port, seconds, {
+    onCounting: () => {
+      before = cpuMicros(pids);
+    },
   });
-  if (completed === 0) throw new Error(`${shape.title}: ${name} has answered nothing`);
   const cpuUs = (cpuMicros(pids) - before) / completed;
   measurements.add(name, { case: shape.title, unit: "CPU µs/request", better: "lower" }, cpuUs);
   measurements.add(

@@ -8,7 +8,7 @@ import { callApi } from "../harness/local-api.ts";
 import { takesConnections, type Workplace } from "../harness/processes.ts";
 import { type Pair, startProxyPair, writeConfig } from "../harness/proxy-pair.ts";
 import { HAPROXY_H2, startAgents } from "../http/pairs.ts";
-import { RESPONSE } from "./load.ts";
+import { RESPONSE, type Shape } from "./load.ts";
 
 export interface Subject {
   readonly plain: Pair;
@@ -16,6 +16,10 @@ export interface Subject {
 }
 
 const GATEWAY_API = "gateway.networking.k8s.io/v1";
+
+export function pairFor({ isSecure }: Shape, { plain, secure }: Subject): Pair {
+  return isSecure ? secure : plain;
+}
 
 /** Returns its port. */
 export async function startNginx(place: Workplace, program: string): Promise<number> {

@@ -19,7 +19,7 @@ export function buildRelease(
       : "run it in a git clone that has this commit";
     throw new Error(`this test builds release ${name} from the history: ${remedy}`);
   }
-  process.stdout.write(`Building release ${name} in ${folder}\n`);
+  process.stderr.write(`Building release ${name} in ${folder}\n`);
   // An interrupted build must not pass for a finished one.
   const cwd = `${folder}.partial`;
   rmSync(cwd, { recursive: true, force: true });
