@@ -112,7 +112,7 @@ export class DataThread {
     if (place === undefined) return;
     // A thread that ends closes its descriptors, and the others must keep theirs.
     const proxyDescriptor = descriptor === undefined ? undefined : duplicateDescriptor(descriptor);
-    const opened = await openListener({ ...this.#front, proxyDescriptor }, place, name, target);
+    const opened = await openListener({ ...this.#front(), proxyDescriptor }, place, name, target);
     this.#listeners.set(listener, opened);
   }
 
@@ -243,7 +243,7 @@ export class DataThread {
     }
   }
 
-  get #front(): ServiceFront {
+  #front(): ServiceFront {
     return {
       requests: this.#node.requests,
       report: (event) =>

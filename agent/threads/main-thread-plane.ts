@@ -42,15 +42,15 @@ export class MainThreadPlane implements DataPlane {
   }
 
   listen(address: HostPort, name: string, target?: ListenerTarget): Promise<ServiceListener> {
-    return openListener(this.#sources.front(), address, name, target);
+    return openListener(this.#sources().front(), address, name, target);
   }
 
   snapshots(): readonly DataSnapshot[] {
-    return [this.#sources.node().snapshot()];
+    return [this.#sources().node().snapshot()];
   }
 
   breakerOf(instance: InstanceView): BreakerState {
-    return this.#sources.node().requests.breakerOf(instance);
+    return this.#sources().node().requests.breakerOf(instance);
   }
 
   status(): ThreadsStatus {
@@ -63,7 +63,7 @@ export class MainThreadPlane implements DataPlane {
   async settled(): Promise<void> {}
   async stop(): Promise<void> {}
 
-  get #sources(): DataPlaneSources {
+  #sources(): DataPlaneSources {
     assert(this.#attached !== undefined, "the data plane is used before it is attached");
     return this.#attached;
   }

@@ -207,12 +207,12 @@ export class Http2Connection {
    */
   isLifeless(now: number): boolean {
     if (this.#isOver) return false;
-    const verdict = this.#liveness.check(now, () => this.#hasWatched);
+    const verdict = this.#liveness.check(now, () => this.#hasWatched());
     if (verdict === "probe") this.#writer.settings([]);
     return verdict === "lifeless";
   }
 
-  get #hasWatched(): boolean {
+  #hasWatched(): boolean {
     let hasWatched = false;
     this.#streams.each(({ handler }) => {
       hasWatched ||= handler.isWatched === true;

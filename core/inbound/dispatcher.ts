@@ -237,13 +237,13 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
 
   /** Connections by target, for diagnostics and tests. */
   snapshot(): { readonly target: string; readonly active: number; readonly idle: number }[] {
-    return this.#all.map((pool) => ({ target: pool.name, ...pool.counts }));
+    return this.#all().map((pool) => ({ target: pool.name, ...pool.counts }));
   }
 
   /** Fails requests in flight as "draining" and closes all connections. */
   close(): void {
     this.#isClosed = true;
-    for (const pool of this.#all) pool.close();
+    for (const pool of this.#all()) pool.close();
     this.#sweeper?.cancel();
   }
 
@@ -346,7 +346,7 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
     return pool;
   }
 
-  get #all() {
+  #all() {
     return [...this.#pools.values(), ...this.#http2Pools.values()];
   }
 
@@ -366,7 +366,7 @@ export class Dispatcher<Instance extends LocalInstance, Target> {
           if (pool.isEmpty) pools.delete(key);
         }
       }
-      if (this.#all.length > 0) this.#watch();
+      if (this.#all().length > 0) this.#watch();
       this.#options.gate.connections.sweep(now);
     });
   }

@@ -162,12 +162,12 @@ export class OpenConnection implements InboundAttempt {
     const { service, id: instance } = this.instance;
     const { addressed, pod } = this.extension;
     const { peer } = this.#stream.carrier;
-    const arrival = { service, instance, port, peer, caller, head: this.#head, addressed, pod };
+    const arrival = { service, instance, port, peer, caller, head: this.#head(), addressed, pod };
     const error = inboundPolicies.reconsider(arrival);
     this.refusal = error && { error, isUrgent: true };
   }
 
-  get #head(): ArrivedHead {
+  #head(): ArrivedHead {
     if (this.kind === "tcp") return ARRIVED_CONNECTION;
     const [method = "", target = ""] = this.#requestLine.split(" ");
     return { kind: "http", method, path: asciiTarget(target), field: () => undefined };

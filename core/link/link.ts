@@ -241,7 +241,7 @@ export class Link implements MuxOwner {
   #arm(now: Millis): void {
     const { pingIntervalMs, pingTimeoutMs, helloTimeoutMs } = this.#config;
     const lifeAt =
-      this.#pingSentAt === undefined ? this.#pingAt : this.#heardSincePing + pingTimeoutMs;
+      this.#pingSentAt === undefined ? this.#pingAt : this.#heardSincePing() + pingTimeoutMs;
     let at = Math.min(lifeAt, now + pingIntervalMs);
     if (this.#state === "greeting") at = Math.min(at, this.since + helloTimeoutMs);
     at = Math.min(at, now + Math.max(0, this.channel.expiresWallMs - this.#clock.wall()));
@@ -277,7 +277,7 @@ export class Link implements MuxOwner {
   }
 
   /** When the peer was last heard or the ping was sent, whichever is later. */
-  get #heardSincePing(): number {
+  #heardSincePing(): number {
     return Math.max(this.#heardAt, this.#pingSentAt ?? 0);
   }
 
@@ -290,7 +290,7 @@ export class Link implements MuxOwner {
     if (this.#state === "greeting" && now >= this.since + config.helloTimeoutMs) {
       return { kind: "timeout", detail: `no hello within ${config.helloTimeoutMs} ms` };
     }
-    if (this.#pingSentAt !== undefined && now >= this.#heardSincePing + config.pingTimeoutMs) {
+    if (this.#pingSentAt !== undefined && now >= this.#heardSincePing() + config.pingTimeoutMs) {
       return { kind: "timeout", detail: `silent for ${config.pingTimeoutMs} ms after a ping` };
     }
     // A pong may be delayed by a large body, but not forever: then outgoing data is being lost.

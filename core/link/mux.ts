@@ -175,7 +175,7 @@ export class Mux implements FrameSink, CarrierHost {
     if (this.#pending.size >= hello.callsMax) {
       return this.#overloaded(`${hello.callsMax} calls are pending, the peer's limit`);
     }
-    if (this.#isCongested) return this.#overloaded("the peer does not read");
+    if (this.#isCongested()) return this.#overloaded("the peer does not read");
     const id = this.#nextCall;
     this.#nextCall += 1;
     this.#pending.add(id, this.#outbox.calls.position, deadlineMs, done);
@@ -198,7 +198,7 @@ export class Mux implements FrameSink, CarrierHost {
     this.carrier.flush();
     this.sendNow();
     this.carrier.beginTurn();
-    if (this.#isOverfull) this.#violate("the peer does not read, and too much data is queued");
+    if (this.#isOverfull()) this.#violate("the peer does not read, and too much data is queued");
   }
 
   /** Sends what is queued without ending the turn. */
@@ -241,7 +241,7 @@ export class Mux implements FrameSink, CarrierHost {
   /** Asks the peer for no new streams. While draining they are refused, otherwise still served. */
   goAway(why: number): void {
     if (why === GO_AWAY_DRAIN) this.#refusing = true;
-    const lastStream = this.#refusing ? this.#lastStreamServed : EVERYTHING;
+    const lastStream = this.#refusing ? this.#lastStreamServed() : EVERYTHING;
     const lastCall = this.#refusing ? this.#lastCallServed : EVERYTHING;
     this.#outbox.control.push(FRAME.goAway, 0, encodeGoAway(why, lastStream, lastCall));
     this.touch();
@@ -252,7 +252,7 @@ export class Mux implements FrameSink, CarrierHost {
     if (this.#closed || this.#closing) return;
     this.#closing = true;
     this.flush();
-    const body = encodeClose(this.#lastStreamServed, this.#lastCallServed, reason.detail);
+    const body = encodeClose(this.#lastStreamServed(), this.#lastCallServed, reason.detail);
     this.#outbox.control.push(FRAME.close, 0, body);
     const batch = this.#outbox.assemble();
     if (batch !== undefined) this.#channel.write(batch);
@@ -317,7 +317,7 @@ export class Mux implements FrameSink, CarrierHost {
   }
 
   streamRefusal(): GrapevineError | undefined {
-    return this.#refusal(this.#isFull, "streams");
+    return this.#refusal(this.#isFull(), "streams");
   }
 
   /** FrameSink: well-formed frames from the peer. */
@@ -385,19 +385,19 @@ export class Mux implements FrameSink, CarrierHost {
     this.touch();
   }
 
-  get #isOverfull(): boolean {
+  #isOverfull(): boolean {
     return this.#outbox.queuedBytes > 2 * this.config.queuedBytesMax;
   }
 
-  get #isCongested(): boolean {
+  #isCongested(): boolean {
     return this.#outbox.calls.queuedBytes > this.config.queuedBytesMax;
   }
 
-  get #isFull(): boolean {
+  #isFull(): boolean {
     return this.carrier.activeServed >= this.config.streamsMax;
   }
 
-  get #lastStreamServed(): number {
+  #lastStreamServed(): number {
     return this.carrier.lastServed;
   }
 
@@ -414,7 +414,7 @@ export class Mux implements FrameSink, CarrierHost {
   touch(): void {
     if (this.#dirty || this.#closed) return;
     // The drain event of a full channel starts the next turn, unless the link is to be closed.
-    if (!this.#writable && !this.#isOverfull) return;
+    if (!this.#writable && !this.#isOverfull()) return;
     this.#dirty = true;
     this.#owner.onDirty(this);
   }

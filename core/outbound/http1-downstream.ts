@@ -234,7 +234,7 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
       this.#enterTunnel();
       if (end > at) this.#tunnel?.onBody(word, at, end);
     } else if (reply !== undefined) {
-      const isCutOff = (word & FLAG_UNREAD) !== 0 && this.#hasLongRest;
+      const isCutOff = (word & FLAG_UNREAD) !== 0 && this.#hasLongRest();
       const mayKeepAlive = this.#mayKeepAlive(reply) && !isCutOff;
       if (!mayKeepAlive && (word & FLAG_END) !== 0 && this.#body.isDone) this.#conn.expectEnd?.();
       const isWhole = reply.begin(word, at, end, mayKeepAlive);
@@ -262,7 +262,7 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
       // The client receives what was written, and can tell that the message is incomplete.
       this.#linger();
     } else {
-      const isLast = this.#hasLongRest || endsConnection(this.#context, error);
+      const isLast = this.#hasLongRest() || endsConnection(this.#context, error);
       reply.fail(error, this.#mayKeepAlive(reply) && !isLast);
       this.#onAnswered();
     }
@@ -311,7 +311,7 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
         this.#requests,
         this.#context,
         this.#mode,
-        this.#connectedUser,
+        this.#connectedUser(),
         () => this.#linger(),
       );
       return this.#http2.onData(at, end);
@@ -338,7 +338,7 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
 
   #ask(parsed: ParsedRequest, at: number, end: number): number {
     const { request } = parsed;
-    this.#user = readUser(this.#context) ?? this.#connectedUser;
+    this.#user = readUser(this.#context) ?? this.#connectedUser();
     if (request.method === "CONNECT" || request.upgrade !== undefined) {
       this.#proof = readProof(this.#context) || this.#proof;
     }
@@ -359,7 +359,7 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
   }
 
   /** The user that opened the tunnel in which the requests arrive. */
-  get #connectedUser(): ProxyUser | undefined {
+  #connectedUser(): ProxyUser | undefined {
     return this.#mode === this.#context.mode ? this.#relayedUser : this.#user;
   }
 
@@ -482,13 +482,13 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
   }
 
   /** The rest of the request will surely follow, and the client does not wait for the end of the connection. */
-  get #mayReadOn(): boolean {
+  #mayReadOn(): boolean {
     const { awaitsBody, isUntilClose } = this.#reply ?? {};
     return isUntilClose !== true && (awaitsBody !== true || this.#body.bytes > 0);
   }
 
   /** More of the body will follow than is worth reading, if nobody needs it. */
-  get #hasLongRest(): boolean {
+  #hasLongRest(): boolean {
     return this.#body.leftBytes > UNREAD_BODY_BYTES_MAX;
   }
 
@@ -511,7 +511,7 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
   }
 
   #onAnswered(): void {
-    if (this.#request?.isReadOn === true && !this.#body.isDone && this.#mayReadOn) {
+    if (this.#request?.isReadOn === true && !this.#body.isDone && this.#mayReadOn()) {
       this.#phase = "read on";
       this.#conn.resume();
       return;
@@ -523,7 +523,7 @@ export class Http1Downstream implements ConnHandler, Caller, ListenedConnection 
     }
     this.#request?.release();
     this.#request = undefined;
-    if (this.#reply?.isKeptAlive !== true || this.#hasLongRest) {
+    if (this.#reply?.isKeptAlive !== true || this.#hasLongRest()) {
       this.#linger();
     } else if (this.#body.isDone) {
       this.#finish();

@@ -100,7 +100,7 @@ export class Http2Downstream implements ConnectionOwner {
     }
     for (const request of this.#owner.unfinished) request.onSweep(now);
     this.#connection.makeRoomForIdle();
-    if (this.#isInUse) this.#idleSince = now;
+    if (this.#isInUse()) this.#idleSince = now;
     if (now - this.#idleSince > this.#context.limits.idleTimeoutMs) this.drain();
     // Some clients do not answer pings.
     if (now - (this.#drainingSince ?? now) > PING_MS_MAX) this.#connection.leave();
@@ -114,7 +114,7 @@ export class Http2Downstream implements ConnectionOwner {
     this.#onDone();
   }
 
-  get #isInUse(): boolean {
+  #isInUse(): boolean {
     return this.#connection.size + this.#owner.unfinished.size > 0;
   }
 
@@ -145,7 +145,7 @@ export class Http2Downstream implements ConnectionOwner {
 
   #closeIfDone(): void {
     const isLast = this.#isLeft || this.#connection.hasLeft;
-    if (!isLast || this.#isInUse) return;
+    if (!isLast || this.#isInUse()) return;
     this.#connection.flush();
     this.#onDone();
   }

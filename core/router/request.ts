@@ -217,14 +217,14 @@ export class Request implements StreamEnd, CarrierWaiter {
     else {
       if (this.#deadlineAt !== undefined) this.#awaitDeadline(this.#deadlineAt);
       if (destination.kind === "outside") this.#startOutside(destination.host);
-      else if (this.#isForActors) this.#launch(undefined, self, this.#startedAt);
+      else if (this.#isForActors()) this.#launch(undefined, self, this.#startedAt);
       else this.#startInMesh();
     }
     return next;
   }
 
   /** The owner of the actor's key is found later, by the call. */
-  get #isForActors(): boolean {
+  #isForActors(): boolean {
     const to = this.#routes.destination;
     const { actors } = this.#owner.options;
     return to.kind === "mesh" && isActorService(to.service) && !to.instance && actors !== undefined;
@@ -251,18 +251,18 @@ export class Request implements StreamEnd, CarrierWaiter {
     const { connection } = this.#front;
     const { pins } = this.#owner;
     const logsIn = head.hasConnectionLogin;
-    const answer = this.#routes.apply(this.#front, this.#record);
+    const answer = this.#routes.apply(this.#front, this.#record());
     const pin = connection && (logsIn ? pins.open(connection, this.id) : pins.find(connection));
-    if (pin !== undefined) this.#routes.followLogin(pin, logsIn, this.#record);
+    if (pin !== undefined) this.#routes.followLogin(pin, logsIn, this.#record());
     const { requestMs } = this.#routes.limits;
-    if (requestMs > 0 && !this.#isUnlimited) {
+    if (requestMs > 0 && !this.#isUnlimited()) {
       this.#deadlineAt ??= (this.#startedAt + requestMs) as Millis;
     }
     return answer;
   }
 
   /** The route lifts the mesh's limit on silence, without a timeout of its own. */
-  get #isUnlimited(): boolean {
+  #isUnlimited(): boolean {
     return this.#routes.limits.requestMs === Number.POSITIVE_INFINITY;
   }
 
@@ -277,8 +277,8 @@ export class Request implements StreamEnd, CarrierWaiter {
       return;
     }
     this.#isHeadForwarded = true;
-    this.#record.headMs = 0;
-    this.#record.status = status;
+    this.#record().headMs = 0;
+    this.#record().status = status;
     this.#finish("answered", undefined);
     this.#caller.onReply(REPLY | FLAG_END, SCRATCH, SCRATCH);
   }
@@ -315,7 +315,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     if (strandedMs === undefined || strandedMs < drainTimeoutMs) return;
     const message = `no route leads to ${this.#nameOfTarget()} any more`;
     const error = new GrapevineError("no_route", message, { executed: "unknown" });
-    const stream = this.#stream;
+    const stream = this.#stream();
     const now = this.#now();
     this.#attempt?.canceled(now - this.#startedAt, now);
     this.#fail(error);
@@ -324,7 +324,7 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   /** Ends the caller's direction of a tunnel. */
   endTunnel(): void {
-    const stream = this.#stream;
+    const stream = this.#stream();
     if (stream === undefined) return;
     stream.sendEnd();
     if (stream.hasGotEnd) this.#finish("answered", undefined);
@@ -332,7 +332,7 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   /** The caller has passed on so many bytes of the answer; `isThrough`: the kernel has all of them. */
   take(bytes: number, isThrough: boolean): void {
-    this.#stream?.take(bytes, isThrough);
+    this.#stream()?.take(bytes, isThrough);
   }
 
   /** Gives the request up; nothing is heard of it any more. */
@@ -344,7 +344,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     }
     if (this.#isDone) return;
     const now = this.#now();
-    const stream = this.#stream;
+    const stream = this.#stream();
     this.#attempt?.canceled(now - this.#startedAt, now);
     if (stream?.hasGotEnd === true) this.#finish("answered", undefined);
     else this.#finish("canceled", reason);
@@ -382,7 +382,7 @@ export class Request implements StreamEnd, CarrierWaiter {
       return isLasting && this.#otherAttempt === undefined && !this.isBlocked;
     }
     // A client that does not read makes a response silent, too, but that one holds memory.
-    return this.#isTunnel || (silentMs >= IDLE_RESPONSE_MS && this.#stream?.isHolding === false);
+    return this.#isTunnel || (silentMs >= IDLE_RESPONSE_MS && this.#stream()?.isHolding === false);
   }
 
   /** Before the response head: hedges a request that waits, and ends an attempt that is silent. */
@@ -391,7 +391,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     const attempt = this.#attempt;
     if (attempt === undefined || this.#isHeadForwarded) return;
     if (now - attempt.startedAt >= this.#attempts.hedgeAfterMs) this.#hedge(attempt, now);
-    if (silentMs < RESPONSE_HEAD_IDLE_MS + RESPONSE_HEAD_SLACK_MS || this.#isUnlimited) return;
+    if (silentMs < RESPONSE_HEAD_IDLE_MS + RESPONSE_HEAD_SLACK_MS || this.#isUnlimited()) return;
     if (this.#isPatient || this.#deadlineAt !== undefined || attempt.deadline !== undefined) return;
     const seconds = Math.round(silentMs / 1000);
     const what = `${this.#nameOfTarget()} sent no response head in ${seconds} s of silence`;
@@ -409,7 +409,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   onNoCarrier(error: GrapevineError): void {
     this.#awaited = undefined;
     const rival = this.#otherAttempt;
-    if (rival !== undefined && this.#stream !== undefined) this.#swap(rival);
+    if (rival !== undefined && this.#stream() !== undefined) this.#swap(rival);
     this.#onFailed(error);
   }
 
@@ -447,7 +447,7 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   /** Of two attempts, the one that speaks is the current one. The other may still wait for its link. */
   #isCurrent(stream: Stream): boolean {
-    if (stream === this.#stream) return true;
+    if (stream === this.#stream()) return true;
     const rival = this.#otherAttempt;
     if (stream !== rival?.stream) return false;
     this.#swap(rival);
@@ -501,7 +501,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   }
 
   #addTrace(): void {
-    this.#record.traceparent = joinTrace(this.id, this.#owner.options);
+    this.#record().traceparent = joinTrace(this.id, this.#owner.options);
   }
 
   #startOutside(host: string): void {
@@ -571,7 +571,7 @@ export class Request implements StreamEnd, CarrierWaiter {
       choice && this.#owner.options.faultAt?.(choice.target.instance, parent, this.#matchingFaults);
     if (fault !== undefined) attempt.inject(fault);
     const actors =
-      choice === undefined && this.#isForActors ? this.#owner.options.actors : undefined;
+      choice === undefined && this.#isForActors() ? this.#owner.options.actors : undefined;
     if (actors !== undefined) row.reason = "actor";
     const pod = this.#front.user?.pod;
     const refusal =
@@ -615,7 +615,8 @@ export class Request implements StreamEnd, CarrierWaiter {
     opening.idHigh = halfOfId(this.id, 0);
     opening.idLow = halfOfId(this.id, 8);
     // Any deadline lifts the other agent's limit on silence, which patient requests do not have.
-    const endlessMs = this.#isUnlimited && !this.#isPatient ? Number.POSITIVE_INFINITY : undefined;
+    const endlessMs =
+      this.#isUnlimited() && !this.#isPatient ? Number.POSITIVE_INFINITY : undefined;
     opening.deadlineLeftMs = hasDeadline
       ? this.#deadlineLeft(this.#now())
       : this.#routes.limits.attemptMs || endlessMs;
@@ -654,7 +655,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     const answer = this.#isTunnel ? TUNNEL_HEAD : parsedHead();
     attempt.answered(answer, offsetMs, now);
     this.#isGivenUp = (word & FLAG_GIVEN_UP) !== 0 && this.#routes.limits.retry === undefined;
-    if (this.#isGivenUp) this.#record.notRetried = "a call of the instance was given up already";
+    if (this.#isGivenUp) this.#record().notRetried = "a call of the instance was given up already";
     else if (this.#routes.isFailure(answer.status) && this.#replace(attempt, stream, now)) {
       stream.take(end - next, true);
       return;
@@ -672,10 +673,10 @@ export class Request implements StreamEnd, CarrierWaiter {
       this.#breakOff(new GrapevineError("invalid_route", OVERLONG));
       return;
     }
-    this.#record.headMs = offsetMs;
-    this.#record.status = answer.status;
+    this.#record().headMs = offsetMs;
+    this.#record().status = answer.status;
     if (answer.status >= SERVER_ERROR) this.#tellChain(now);
-    this.#record.responseBytes = end - next;
+    this.#record().responseBytes = end - next;
     if (answer.status === SWITCHING_PROTOCOLS) this.#isTunnel = true;
     // A client that asked for another protocol sends nothing before it has this answer.
     else if (asksUpgrade) stream.sendEnd();
@@ -691,7 +692,7 @@ export class Request implements StreamEnd, CarrierWaiter {
       return;
     }
     const hasTrailers = (word & FLAG_TRAILERS) !== 0;
-    if (!hasTrailers) this.#record.responseBytes += end - at;
+    if (!hasTrailers) this.#record().responseBytes += end - at;
     if ((word & FLAG_END) !== 0)
       this.#onEnd(stream, hasTrailers ? grpcStatusFields(at, end) : NO_FIELDS, now);
     this.#caller.onBody(word, at, end);
@@ -723,7 +724,7 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   /** Ends the attempt from this side. */
   #breakOff(error: GrapevineError): void {
-    this.#stream?.reset(error);
+    this.#stream()?.reset(error);
     this.#onFailed(error);
   }
 
@@ -733,7 +734,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     const now = this.#now();
     if (attempt.stream === undefined) this.#stopWaiting();
     const error = attempt.named(reason);
-    if (this.#isTunnel && error.short === "upstream_reset" && this.#stream?.hasSentEnd === true) {
+    if (this.#isTunnel && error.short === "upstream_reset" && this.#stream()?.hasSentEnd === true) {
       // Servers reset connections whose client closes without reading to the end; nothing failed.
       attempt.row.errorMessage = error.message;
       attempt.ended(NO_FIELDS, now - this.#startedAt, now);
@@ -805,7 +806,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     }
     const next = this.#next(attempt, undefined, now);
     if (next === undefined || next.kind === "none") {
-      this.#record.notRetried = next?.why ?? null;
+      this.#record().notRetried = next?.why ?? null;
       return false;
     }
     this.#discard(attempt, stream, now);
@@ -832,10 +833,10 @@ export class Request implements StreamEnd, CarrierWaiter {
     if (this.#isDone) return;
     const now = this.#now();
     const attempt = this.#attempt;
-    const stream = this.#stream;
+    const stream = this.#stream();
     const waitedMs = Math.round(now - this.#startedAt);
     const executed = attempt === undefined ? this.#attempts.executed(undefined) : "unknown";
-    const message = `no complete answer from ${this.#record.service} within ${waitedMs} ms`;
+    const message = `no complete answer from ${this.#record().service} within ${waitedMs} ms`;
     const error = new GrapevineError("deadline_exceeded", message, { executed });
     attempt?.failed(error, now - this.#startedAt, now);
     this.#fail(error);
@@ -847,7 +848,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   }
 
   #giveUp(error: GrapevineError, why: string): void {
-    this.#record.notRetried = why;
+    this.#record().notRetried = why;
     const attempts = this.#attempts.rows.length;
     const executed = this.#attempts.executed(error);
     if (attempts === 1 && executed === error.executed) {
@@ -863,7 +864,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   #fail(error: GrapevineError): void {
     if (this.#isDone) return;
     if (!this.#isHeadForwarded)
-      this.#record.responseBytes = this.#caller.failureBytes?.(error) ?? 0;
+      this.#record().responseBytes = this.#caller.failureBytes?.(error) ?? 0;
     this.#finish("failed", error);
     this.#tellChain(this.#now());
     this.#caller.onFail(error);
@@ -871,7 +872,7 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   /** The caller gets a failure, and is about to fail for it, too. */
   #tellChain(now: Millis): void {
-    const { traceparent } = this.#record;
+    const { traceparent } = this.#record();
     const isGivenUp = this.#isGivenUp || this.#attempts.isGivenUp;
     if (isGivenUp && traceparent !== null) this.#owner.options.chains?.giveUp(traceparent, now);
   }
@@ -881,7 +882,7 @@ export class Request implements StreamEnd, CarrierWaiter {
     error: GrapevineError | undefined,
     now = this.#now(),
   ): void {
-    const record = this.#record;
+    const record = this.#record();
     this.#isDone = true;
     if (this.#rest === undefined) this.#endMirrors();
     this.#timer?.cancel();
@@ -909,7 +910,7 @@ export class Request implements StreamEnd, CarrierWaiter {
   /** The status with which a gRPC call ends for its caller. */
   #grpcStatus(error: GrapevineError | undefined, now: Millis): number | null {
     if (error === undefined) {
-      return this.#attempt?.row.grpcStatus ?? grpcStatusOfHttp(this.#record.status);
+      return this.#attempt?.row.grpcStatus ?? grpcStatusOfHttp(this.#record().status);
     }
     if (error.short !== "canceled") return grpcStatusOf(error);
     return grpcStatusOfCancel(now - this.#startedAt, this.#front.deadlineLeftMs);
@@ -923,23 +924,23 @@ export class Request implements StreamEnd, CarrierWaiter {
 
   /** The attempt is over, or another one takes its place. */
   #leave(): void {
-    if (this.#stream?.isIdle === true && !this.#isDone) this.#owner.onActive(this);
+    if (this.#stream()?.isIdle === true && !this.#isDone) this.#owner.onActive(this);
     this.#attempt?.deadline?.cancel();
     this.#attempt = undefined;
     this.#outgoing.closeStream();
   }
 
-  get #record(): Draft<DecisionRecord> {
+  #record(): Draft<DecisionRecord> {
     return this.#attempts.record;
   }
 
-  get #stream(): Stream | undefined {
+  #stream(): Stream | undefined {
     return this.#attempt?.stream;
   }
 
   #nameOfTarget(): string {
     const { target } = this.#attempt ?? {};
-    if (target === undefined) return this.#record.service;
+    if (target === undefined) return this.#record().service;
     return `instance ${target.id} of ${target.instance.service} on ${target.instance.agentName}`;
   }
 

@@ -60,7 +60,7 @@ export class Pacer {
    */
   get room(): number {
     if (this.#waiting.size > 0 && !this.#isResuming) return 0;
-    const level = this.#level;
+    const level = this.#level();
     return level < this.#options.rate() ? 0 : Math.max(0, Math.floor(level));
   }
 
@@ -75,7 +75,7 @@ export class Pacer {
     this.#waiting.add(stream);
     onWait();
     if (this.#timer !== undefined) return;
-    const needed = this.#turn - this.#level;
+    const needed = this.#turn() - this.#level();
     const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(1, needed / Math.max(rate(), 1e-9)));
     this.#timer = clock.at((clock.now() + Math.ceil(pauseMs)) as Millis, () => {
       this.#timer = undefined;
@@ -87,24 +87,24 @@ export class Pacer {
     this.#waiting.delete(stream);
   }
 
-  get #allowed(): Rate {
+  #allowed(): Rate {
     const perMs = this.#options.rate();
     return { perMs, burst: Math.max(BURST_BYTES_MIN, perMs * BURST_MS) };
   }
 
-  get #level(): number {
-    return this.#bucket.levelAt(this.#allowed, this.#options.clock.now());
+  #level(): number {
+    return this.#bucket.levelAt(this.#allowed(), this.#options.clock.now());
   }
 
   /** The minimum room for a resumed stream, because many tiny frames would be inefficient. */
-  get #turn(): number {
-    return this.#allowed.burst / 4;
+  #turn(): number {
+    return this.#allowed().burst / 4;
   }
 
   #resume(): void {
     this.#isResuming = true;
     for (const stream of [...this.#waiting]) {
-      if (this.#level < this.#turn) break;
+      if (this.#level() < this.#turn()) break;
       this.#waiting.delete(stream);
       stream.resume();
     }

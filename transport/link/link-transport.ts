@@ -225,11 +225,11 @@ class TcpLinkTransport implements RunningLinkTransport {
     socket.on("error", onError);
     const timeout = new AbortController();
     const timer = setTimeout(() => {
-      const detail = `no handshake within ${this.#handshakeTimeoutMs} ms`;
+      const detail = `no handshake within ${this.#handshakeTimeoutMs()} ms`;
       failure ??= { kind: "timeout", detail };
       timeout.abort();
       socket.destroy();
-    }, this.#handshakeTimeoutMs);
+    }, this.#handshakeTimeoutMs());
     const ended = (reason: CloseReason) => {
       clearTimeout(timer);
       socket.destroy();
@@ -270,7 +270,7 @@ class TcpLinkTransport implements RunningLinkTransport {
     clearTimeout(timer);
   }
 
-  get #handshakeTimeoutMs(): number {
+  #handshakeTimeoutMs(): number {
     return this.#options.handshakeTimeoutMs ?? 5_000;
   }
 
@@ -315,8 +315,8 @@ class TcpLinkTransport implements RunningLinkTransport {
     const least = this.#options.handshakeTimeoutMsMin ?? 400;
     const share = 1 - this.#admission.size / (this.#options.unprovedMax ?? HANDSHAKES_MAX);
     const allowedMs = Math.max(
-      Math.min(least, this.#handshakeTimeoutMs),
-      this.#handshakeTimeoutMs * share,
+      Math.min(least, this.#handshakeTimeoutMs()),
+      this.#handshakeTimeoutMs() * share,
     );
     const tooLate = `no handshake within ${Math.round(allowedMs)} ms`;
     const timer = setTimeout(() => {

@@ -390,12 +390,12 @@ class NetConn implements Conn, Sender, Watched {
 
   /** No output waits in Node or for it, so the next may go straight to the descriptor. */
   #isDirect(): boolean {
-    if (this.#backlog !== undefined || this.#isEnding || !this.#hasDescriptor) return false;
+    if (this.#backlog !== undefined || this.#isEnding || !this.#hasDescriptor()) return false;
     return this.#socket === undefined || this.#socket.writableLength === 0;
   }
 
   /** The descriptor of a closed socket may already belong to another one. */
-  get #hasDescriptor(): boolean {
+  #hasDescriptor(): boolean {
     return this.#bare !== undefined || this.#socket?.destroyed === false;
   }
 
@@ -493,7 +493,7 @@ class NetConn implements Conn, Sender, Watched {
   /** Reads once, so that others get their turn; what is left follows in a later one. */
   #read(): void {
     if (!this.#isReadable || this.#isPaused || this.isClosed) return;
-    if (this.#epoll === undefined || !this.#hasDescriptor) return;
+    if (this.#epoll === undefined || !this.#hasDescriptor()) return;
     const at = READ + this.#rest.length;
     const length = this.#epoll.read(this.#descriptor, at, SOCKET_READ_BYTES);
     this.#isReadable = length === SOCKET_READ_BYTES || (length > 0 && this.#mayHaveMore);

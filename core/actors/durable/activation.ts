@@ -91,7 +91,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
   }
 
   override get isIdle(): boolean {
-    return super.isIdle && this.#inbox?.readTurn.isQueued !== true;
+    return super.isIdle && this.#inbox()?.readTurn.isQueued !== true;
   }
 
   override push(call: ActorCall): void {
@@ -157,7 +157,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
 
   protected override begin(turn: Turn): void {
     const transaction = this.#transaction;
-    const inbox = this.#inbox;
+    const inbox = this.#inbox();
     this.#callId = this.#fingerprint = undefined;
     if (transaction === undefined) this.#load(turn);
     else if (turn === inbox?.readTurn) this.#deliveries?.read();
@@ -196,7 +196,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
       else this.begin(turn);
     };
     if (transaction.reminders.length === 0) {
-      this.#inbox?.onEffects(transaction.effects);
+      this.#inbox()?.onEffects(transaction.effects);
       this.#flush(turn, goOn);
       return;
     }
@@ -294,7 +294,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
   protected override onOver(): void {
     this.#attempts.end();
     this.#streamGuard?.end();
-    if (this.#hasEnded && this.#inbox?.hasWork === true) this.#runtime.wakeSuccessor(this.#actor);
+    if (this.#hasEnded && this.#inbox()?.hasWork === true) this.#runtime.wakeSuccessor(this.#actor);
   }
 
   protected override lateness(call: ActorCall, now: number): GrapevineError {
@@ -417,7 +417,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
         transaction.add({ kind: "receipt", receipt }, result.length);
       }
       const effects = transaction.keep();
-      this.#inbox?.onEffects(effects);
+      this.#inbox()?.onEffects(effects);
       if (source === undefined) return result;
       const { answer, subscribe } = this.streams.open(turn as ActorCall, source);
       // Earlier turns of the batch publish first: their changes are in the state that this one saw.
@@ -540,13 +540,13 @@ export class DurableActivation extends Activation implements DurableContextOwner
     if (error.short === "state_too_new" && !this.#isLatest) this.#runtime.wake(this.#actor, true);
     else if (error.short === "store_damaged") this.#runtime.failMessages(this.#actor, error);
     else if (error.short !== "store_unavailable") this.owner.report(error);
-    if (isMessage(turn)) this.#inbox?.skip(turn);
+    if (isMessage(turn)) this.#inbox()?.skip(turn);
     this.#skipRead();
   }
 
   /** The next scan wakes the actor again. */
   #skipRead(): void {
-    this.#inbox?.onReading();
+    this.#inbox()?.onReading();
     this.conclude();
   }
 
@@ -593,7 +593,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
       run: (turn) => this.begin(turn),
       pass: () => {
         // Wake-ups pass no policy, so one in vain must not hold a place among the activations.
-        const isNeeded = this.isStarted || this.waiting > 0 || this.#inbox?.hasWork;
+        const isNeeded = this.isStarted || this.waiting > 0 || this.#inbox()?.hasWork;
         if (!isNeeded) this.stop();
         this.conclude();
       },
@@ -602,7 +602,7 @@ export class DurableActivation extends Activation implements DurableContextOwner
     return this.#deliveries;
   }
 
-  get #inbox(): InboxReader | undefined {
+  #inbox(): InboxReader | undefined {
     return this.#deliveries?.inbox;
   }
 
