@@ -1,6 +1,7 @@
 /** Reads the body of a request as JSON, with a size limit and the position of syntax errors. */
 
 import type { IncomingMessage } from "node:http";
+import { explainForeignSyntax } from "../../core/file-text.ts";
 import { NESTING_MAX } from "../config/input-limits.ts";
 import { outlineJson } from "../config/json-stream.ts";
 import { ApiError } from "./problem.ts";
@@ -62,7 +63,15 @@ function syntaxError(text: string, subject: string, position: number): ApiError 
   const found =
     position >= text.length ? "it ends too early" : `unexpected ${shown(text, position)}`;
   const message = `${subject} is not valid JSON: ${found} at ${placeOf(text, position)}`;
-  return new ApiError("invalid_argument", message);
+  const cause = causeAt(text, position);
+  return new ApiError("invalid_argument", cause === undefined ? message : `${message}: ${cause}`);
+}
+
+function causeAt(text: string, position: number): string | undefined {
+  const rest = text.slice(position);
+  const isAfterComma = text.slice(0, position).trimEnd().endsWith(",");
+  if (isAfterComma && /^[\]}]/.test(rest)) return "remove the comma before it";
+  return explainForeignSyntax(rest);
 }
 
 function placeOf(text: string, position: number): string {

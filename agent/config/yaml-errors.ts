@@ -1,7 +1,8 @@
 /**
  * Names the cause of a YAML syntax error where the parser only sees its consequences: characters that look
- * like spaces, but are none.
+ * like spaces, but are none, and the syntax of other languages.
  */
+import { explainForeignSyntax } from "../../core/file-text.ts";
 
 export interface YamlError {
   readonly offset: number;
@@ -17,20 +18,35 @@ export function problemOfEncoding(text: string): string {
   return text.includes("\0") ? "is not encoded in UTF-8 or UTF-16; save it again as UTF-8" : "";
 }
 
-/** The errors that the parser has found in `text`, each with its cause if that is in the same lines. */
+/**
+ * The errors that the parser has found in one document of `text`. If the lines of one show its cause,
+ * only causes are returned, since they upset the parser for the rest of the document.
+ */
 export function explainYamlErrors(
   text: string,
   errors: readonly { readonly message: string; readonly pos: readonly [number, number] }[],
 ): readonly YamlError[] {
   const found = new Map<string, YamlError>();
+  const causes = new Map<string, YamlError>();
   for (const { message, pos } of errors) {
-    const start = text.lastIndexOf("\n", pos[0] - 1) + 1;
+    const start = pos[0] === 0 ? 0 : text.lastIndexOf("\n", pos[0] - 1) + 1;
     const end = text.indexOf("\n", pos[1]);
     const lines = text.slice(start, end < 0 ? text.length : end);
-    const error = causeIn(lines, start) ?? { offset: pos[0], message };
-    found.set(`${error.offset} ${error.message}`, error);
+    const foreign = foreignSyntaxIn(lines, start);
+    if (foreign !== undefined) return [foreign];
+    const cause = causeIn(lines, start);
+    const error = cause ?? { offset: pos[0], message };
+    (cause === undefined ? found : causes).set(`${error.offset} ${error.message}`, error);
   }
-  return [...found.values()];
+  return [...(causes.size > 0 ? causes : found).values()];
+}
+
+function foreignSyntaxIn(lines: string, start: number): YamlError | undefined {
+  for (const { 0: line, index } of lines.matchAll(/\S.*/g)) {
+    const message = explainForeignSyntax(line);
+    if (message !== undefined) return { offset: start + index, message };
+  }
+  return undefined;
 }
 
 function causeIn(lines: string, start: number): YamlError | undefined {

@@ -30,6 +30,7 @@ describe("a plan file", () => {
   });
 
   it.each<readonly [string, (value: Record<string, unknown>) => void, string]>([
+    ["a quoted version", (value) => Object.assign(value, { version: "1" }), "remove the quotes"],
     ["another version", (value) => Object.assign(value, { version: 9 }), '"version" is not 1'],
     ["no seed", (value) => delete value["seed"], "seed is missing"],
     [

@@ -40,6 +40,10 @@ export async function readTls(files: TlsFiles): Promise<TlsOptions> {
     const text = await readStreamText(createReadStream(path)).catch((error: Error) => {
       throw new Error(`cannot read ${path}: ${error.message}`);
     });
+    // Node ignores an empty file: it would trust the public roots, or present no certificate.
+    if (!text.includes("-----BEGIN ")) {
+      throw new Error(`cannot read ${path}: it is empty or not in PEM form`);
+    }
     return [name, text];
   });
   return Object.fromEntries(await Promise.all(read));

@@ -15,7 +15,7 @@ describe("the position of a JSON syntax error", () => {
   it.each([
     ["", "it ends too early at line 1, column 1"],
     ["{", "it ends too early at line 1, column 2"],
-    ['{"a":1,}', 'unexpected "}" at line 1, column 8'],
+    ['{"a":1,}', 'unexpected "}" at line 1, column 8: remove the comma before it'],
     ['{"a" 1}', 'unexpected "1" at line 1, column 6'],
     ["[1,2", "it ends too early at line 1, column 5"],
     ["[1 2]", 'unexpected "2" at line 1, column 4'],

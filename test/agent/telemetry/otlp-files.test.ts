@@ -16,6 +16,12 @@ it("reads the PEM files for a collector as PowerShell saves them", async () => {
   expect(() => createSecureContext(options)).not.toThrow();
 });
 
+it("refuses an empty file of roots, with which Node would trust the public ones", async () => {
+  await expect(readTls({ ca: "/dev/null" })).rejects.toThrow(
+    "cannot read /dev/null: it is empty or not in PEM form",
+  );
+});
+
 it("names a PEM file without an end", async () => {
   await expect(readTls({ ca: "/dev/zero" })).rejects.toThrow(/\/dev\/zero: .* than 16 MiB/);
 });
