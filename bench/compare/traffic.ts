@@ -17,6 +17,7 @@ import type { Part, Round } from "./part.ts";
 /** For both versions together. Until V8 has compiled the code, HAProxy would be at an advantage. */
 const WARM_UP_SECONDS_MIN = 10;
 const SHAPE_WARM_UP_SECONDS = 2;
+const PEER_WARM_UP_SECONDS = 2;
 
 export const TRAFFIC: Part = {
   name: "shapes",
@@ -38,7 +39,13 @@ async function measure({ versions, cases, seconds, measurements, notes }: Round)
   const shapes = SHAPES.filter(({ id }) => cases.includes(id));
   const warmUpSeconds = Math.max(SHAPE_WARM_UP_SECONDS, WARM_UP_SECONDS_MIN / shapes.length);
   for (const shape of shapes) await loadInTurns(shape, subjects, warmUpSeconds);
-  subjects.set("haproxy", await startHaproxy(place, findProgram("haproxy") as string, port));
+  const haproxy = await startHaproxy(place, findProgram("haproxy") as string, port);
+  subjects.set("haproxy", haproxy);
+  // Its first requests open connections between its proxies, which takes as long as thousands of others.
+  const pairs = new Map(shapes.map((shape) => [pairFor(shape, haproxy), shape]));
+  await Promise.all(
+    [...pairs].map(([pair, shape]) => sendLoad(shape, pair.port, PEER_WARM_UP_SECONDS)),
+  );
   for (const shape of shapes) {
     const which = { case: shape.title, unit: "CPU µs/request", better: "lower" } as const;
     for (const { name, cpuUs } of await loadInTurns(shape, subjects, subjects.size * seconds)) {
