@@ -1,4 +1,5 @@
 /** The interface between a listener and its connections. */
+import type { ListEntry } from "../collections/linked-list.ts";
 import type { GrapevineError, RequestErrorCode } from "../errors.ts";
 import type { RequestHead } from "../http/message.ts";
 import { NO_FIELDS } from "../http/syntax.ts";
@@ -58,6 +59,8 @@ export function endsConnection(context: ClientContext, { status }: GrapevineErro
 
 /** A connection, as seen by its listener. */
 export interface ListenedConnection {
+  /** Its place among the open connections of its listener. */
+  entry: ListEntry<unknown> | undefined;
   /** The listener is stopping: closes the connection once it is idle. */
   drain(): void;
   destroy(): void;

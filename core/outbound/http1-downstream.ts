@@ -69,6 +69,7 @@ const WAITED_MS_MIN = 5;
 const SINCE_NOW = 0;
 
 export class Http1Downstream implements ConnHandler, Caller, ListenedConnection {
+  entry: ListenedConnection["entry"];
   readonly #requests: Requests;
   readonly #context: ClientContext;
   readonly #body = new BodyReader();

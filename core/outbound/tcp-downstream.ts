@@ -13,6 +13,7 @@ import { destinationOfListener, entryOf, type FixedMode } from "./destination.ts
 const HALF_OPEN_MS = 60_000;
 
 export class TcpDownstream implements ConnHandler, Caller, ListenedConnection {
+  entry: ListenedConnection["entry"];
   readonly #requests: Requests;
   readonly #context: ClientContext;
   readonly #mode: FixedMode;

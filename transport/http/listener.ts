@@ -6,6 +6,7 @@
 
 import net from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
+import { LinkedList } from "../../core/collections/linked-list.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { encodeFailure } from "../../core/http/failure.ts";
 import {
@@ -153,6 +154,11 @@ export interface ReplaceableListener extends Listener {
   release(): ReleasedPort;
 }
 
+interface OpenConnection {
+  readonly connection: ListenedConnection;
+  readonly call: CapturedCall | undefined;
+}
+
 interface ReleasedPort {
   readonly server: net.Server;
   /** Connections that were accepted, but not served yet. */
@@ -185,18 +191,16 @@ export function createTcpListener(options: TcpListenerOptions): Promise<Replacea
 export function createCaptureListener(options: CaptureListenerOptions): Promise<Listener> {
   const { requests, user, callOf, watchers } = options;
   const contexts = new WeakMap<CapturedCall, ClientContext>();
-  const calls = new Map<ListenedConnection, CapturedCall>();
   const closeEnded = () => {
-    const ended = [...calls].filter(([, { isOver }]) => isOver === true);
+    const ended = server.connectionsOf((call) => call?.isOver === true);
     const close = () => {
-      for (const [client] of ended) if (calls.has(client)) client.drain();
+      for (const client of ended) if (client.entry !== undefined) client.drain();
     };
     if (ended.length > 0) setTimeout(close, NOTICE_MS).unref();
   };
   const onClosed = (client: ListenedConnection) => {
-    calls.delete(client);
-    if (calls.size === 0) watchers?.delete(closeEnded);
     server.forget(client);
+    if (server.connections() === 0) watchers?.delete(closeEnded);
   };
   const server = new ListenerServer({ ...options, noticeMs: NOTICE_MS }, false, (socket) => {
     const call = callOf(socket);
@@ -213,11 +217,8 @@ export function createCaptureListener(options: CaptureListenerOptions): Promise<
     const client = isHttp
       ? new Http1Downstream(requests, context)
       : new TcpDownstream(requests, context, mode);
-    server.add(client);
-    if (call.isOver !== undefined) {
-      calls.set(client, call);
-      watchers?.add(closeEnded);
-    }
+    server.add(client, call);
+    if (call.isOver !== undefined) watchers?.add(closeEnded);
     client.attach(acceptConn(socket, client));
   });
   return server.listen(options.host, options.port);
@@ -301,7 +302,8 @@ class ListenerServer implements ReplaceableListener {
   readonly #accepted: (socket: AcceptedSocket, listener: ListenerServer) => void;
   readonly #server: net.Server;
   readonly #acceptor: Acceptor;
-  readonly #open = new Set<ListenedConnection>();
+  readonly #open = new LinkedList<OpenConnection>();
+  #openCount = 0;
   /** Connections that arrived before `opened` has resolved, or while it stops listening. */
   readonly #held = new Set<net.Socket>();
   #isOpened: boolean;
@@ -365,7 +367,15 @@ class ListenerServer implements ReplaceableListener {
   }
 
   connections(): number {
-    return this.#open.size;
+    return this.#openCount;
+  }
+
+  /** By default, all that are open. */
+  connectionsOf(matches = (_call: CapturedCall | undefined) => true): ListenedConnection[] {
+    return this.#open
+      .list()
+      .filter(({ call }) => matches(call))
+      .map(({ connection }) => connection);
   }
 
   retire(): void {
@@ -390,9 +400,9 @@ class ListenerServer implements ReplaceableListener {
     this.#isDraining = true;
     await this.stopListening();
     for (const socket of this.#held) socket.destroy();
-    if (this.#open.size === 0) return;
+    if (this.#openCount === 0) return;
     await delay(this.#isRetiring ? IN_TRANSIT_MS : (this.#options.noticeMs ?? IN_TRANSIT_MS));
-    for (const connection of [...this.#open]) connection.drain();
+    for (const connection of this.connectionsOf()) connection.drain();
     await this.#whenEmpty();
   }
 
@@ -402,7 +412,7 @@ class ListenerServer implements ReplaceableListener {
     this.#acceptor.stop();
     if (!this.#isReleased) this.#server.close();
     for (const socket of this.#held) socket.destroy();
-    for (const connection of [...this.#open]) connection.destroy();
+    for (const connection of this.connectionsOf()) connection.destroy();
     await this.#whenEmpty();
   }
 
@@ -440,8 +450,11 @@ class ListenerServer implements ReplaceableListener {
   }
 
   forget(connection: ListenedConnection): void {
-    this.#open.delete(connection);
-    if (this.#open.size > 0) return;
+    if (connection.entry === undefined) return;
+    connection.entry.remove();
+    connection.entry = undefined;
+    this.#openCount -= 1;
+    if (this.#openCount > 0) return;
     for (const resolve of this.#onEmpty.splice(0)) resolve();
   }
 
@@ -467,7 +480,7 @@ class ListenerServer implements ReplaceableListener {
       this.#turnAway(asSocket(socket), "loop", new GrapevineError("loop_detected", message));
       return;
     }
-    const active = this.#open.size + this.#held.size - this.#options.requests.idleAt(name);
+    const active = this.#openCount + this.#held.size - this.#options.requests.idleAt(name);
     if (active >= this.#limits.connectionsMax) {
       const message = `${name} has ${this.#limits.connectionsMax} connections, its limit`;
       this.#turnAway(asSocket(socket), "over_capacity", new GrapevineError("overloaded", message));
@@ -477,8 +490,9 @@ class ListenerServer implements ReplaceableListener {
     else this.#hold(asSocket(socket));
   }
 
-  add(connection: ListenedConnection): void {
-    this.#open.add(connection);
+  add(connection: ListenedConnection, call?: CapturedCall): void {
+    connection.entry = this.#open.add({ connection, call });
+    this.#openCount += 1;
     this.#sweeper ??= setInterval(() => this.#sweep(), this.#sweepMs()).unref();
   }
 
@@ -535,14 +549,14 @@ class ListenerServer implements ReplaceableListener {
 
   #sweep(): void {
     // Not as soon as the last connection closes: the next one may follow at once.
-    if (this.#open.size === 0) {
+    if (this.#openCount === 0) {
       clearInterval(this.#sweeper);
       this.#sweeper = undefined;
     }
     const now = this.#options.requests.now();
     // After a stall, a request may be waiting to be read on a connection that looks idle.
     setImmediate(() => {
-      for (const connection of [...this.#open]) connection.onSweep(now);
+      for (const connection of this.connectionsOf()) connection.onSweep(now);
     });
   }
 
@@ -551,7 +565,7 @@ class ListenerServer implements ReplaceableListener {
   }
 
   async #whenEmpty(): Promise<void> {
-    if (this.#open.size === 0) return;
+    if (this.#openCount === 0) return;
     await new Promise<void>((resolve) => {
       this.#onEmpty.push(resolve);
     });
