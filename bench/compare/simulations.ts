@@ -9,7 +9,7 @@ import { largeMesh } from "../rehearsal/large-mesh.ts";
 import type { Part, Round } from "./part.ts";
 
 const CASES = [
-  { id: "sim", title: "sim run, 64 nodes", args: "run --nodes 64 --minutes 1 --seed 1" },
+  { id: "sim", title: "sim run, 32 nodes", args: "run --nodes 32 --minutes 0.25 --seed 1" },
   {
     id: "rehearsal",
     title: "sim try, 50 hosts",
