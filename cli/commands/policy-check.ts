@@ -6,12 +6,17 @@ import { print } from "../output.ts";
 import { FILE_FLAGS, readPolicyFiles, warn } from "../policy-files.ts";
 import { formatTable } from "../text-table.ts";
 
+/** A replay compares the routing of HTTP requests, and nothing else. */
+const REPLAYED_KINDS: readonly string[] = ["HTTPRoute", "GRPCRoute"];
+
 export const command: Command = {
   path: ["policy", "check"],
   summary: "check policy files without applying them",
   details:
     "Needs no agent. Reports each error with file, line and column. --replay asks the agent " +
-    "which of its recent requests would be routed differently or fail. --require checks your " +
+    "which of its recent requests would be routed differently or find no backend. It judges " +
+    "only HTTPRoutes and GRPCRoutes, and names the other kinds in the files; for an AccessPolicy, " +
+    "use `grapevine access check`. --require checks your " +
     "organization's rules against the files, or without --file against the running mesh, and " +
     "exits with 1 if one is violated.",
   positionals: [],
@@ -44,7 +49,12 @@ export const command: Command = {
     for (const warning of warnings) warn(call, warning);
     if (call.values.has("replay")) return await showReplay(call, objects);
     const count = objects.length === 1 ? "1 object" : `${objects.length} objects`;
-    const result = { objects: objects.length, warnings: [...notices, ...warnings], unenforced };
+    const result = {
+      objects: objects.length,
+      warnings: [...notices, ...warnings],
+      unenforced,
+      notReplayed: kindsNotReplayed(objects),
+    };
     return print(call, result, () => `${count}, no mistakes\n`);
   },
 };
@@ -69,10 +79,27 @@ async function showReplay(call: Call, objects: readonly PolicyObject[]): Promise
     .request("POST", `/v1/policies/replay${query}`, { body: { objects } });
   const recent = await call.agent().get("/v1/requests?last=1");
   if (recent.length === 0) warn(call, "this agent has no recent requests, so nothing was compared");
+  const notReplayed = kindsNotReplayed(objects);
+  // The JSON is an array of requests, which has no place for a remark on the whole.
+  if (call.json && notReplayed.length > 0) warn(call, describeNotReplayed(notReplayed));
   return print(call, changed, () => {
-    if (changed.length === 0) return "no recent request would change\n";
-    return formatTable(changed, COLUMNS, call.terminal.style);
+    const table = changed.length === 0 ? "" : formatTable(changed, COLUMNS, call.terminal.style);
+    if (notReplayed.length === 0) return table || "no recent request would change\n";
+    const hasRoutes = objects.some(({ kind }) => REPLAYED_KINDS.includes(String(kind)));
+    const ofRoutes = hasRoutes ? "no recent request would be routed differently\n" : "";
+    return `${table || ofRoutes}${describeNotReplayed(notReplayed)}\n`;
   });
+}
+
+function kindsNotReplayed(objects: readonly PolicyObject[]): readonly string[] {
+  const kinds = new Set(objects.map(({ kind }) => String(kind)));
+  return [...kinds].filter((kind) => !REPLAYED_KINDS.includes(kind)).sort();
+}
+
+function describeNotReplayed(kinds: readonly string[]): string {
+  const notice = `not replayed: ${kinds.join(", ")}. Requests may still be refused or fail: --replay judges only ${REPLAYED_KINDS.join(" and ")}.`;
+  if (!kinds.includes("AccessPolicy")) return notice;
+  return `${notice}\nTo test a caller: grapevine access check -f FILE --from CALLER --to SERVICE GET /`;
 }
 
 const COLUMNS = [

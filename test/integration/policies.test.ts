@@ -267,6 +267,33 @@ describe("requests", () => {
     );
   });
 
+  it("get no all-clear from a replay that does not judge their kind", async () => {
+    const agent = agents[1] as AgentProcess;
+    const object = (kind: string, spec: object) => ({
+      apiVersion: "grapevine.dev/v1",
+      kind,
+      metadata: { name: "orders", namespace: "shop" },
+      spec: { targetRefs: [{ name: "orders" }], ...spec },
+    });
+    const access = object("AccessPolicy", { allow: [{ from: ["shop/wbe"] }] });
+    writeFileSync(file("access.json"), JSON.stringify(access));
+    const check = (...args: string[]) => policy(agent, "check", "-f", file("access.json"), ...args);
+    const [alone, withRoute, replayed, checked] = await Promise.all([
+      check("--replay"),
+      check("--replay", "-f", file("next.json")),
+      check("--replay", "--json"),
+      check("--json"),
+    ]);
+    const notice = /not replayed: AccessPolicy\b.*grapevine access check/s;
+    expect(alone.stdout).not.toContain("would change");
+    expect(alone.stdout).toMatch(notice);
+    expect(withRoute.stdout).toContain("shop/shadow 100%");
+    expect(withRoute.stdout).toMatch(notice);
+    expect(replayed.json()).toEqual([]);
+    expect(replayed.stderr).toMatch(notice);
+    expect(checked.json()).toMatchObject({ notReplayed: ["AccessPolicy"] });
+  });
+
   it("stay with an instance if their rule says so", async () => {
     const [agent] = agents as [AgentProcess];
     for (const id of ["b", "c", "d"]) {
