@@ -85,10 +85,9 @@ export class Answers {
       drills,
       violations: at === undefined ? question.violations(egressOf(parts)) : [],
       policyChanges: question.policyChanges,
-      troubleSince: (what, to, instance) => {
-        const flow = instance === undefined ? { to } : { to, instance };
-        const name = `${what} ${to} ${instance}`;
-        return merged.troubleSince(name, flow, until, (sum) => sum[what] > 0);
+      troubleSince: (what, to, only = {}) => {
+        const name = `${what} ${to} ${only.instance} ${only.from}`;
+        return merged.troubleSince(name, { to, ...only }, until, (sum) => sum[what] > 0);
       },
       slowSince: (to, instance, limitMs) =>
         merged.troubleSince(`slow ${to} ${instance}`, { to, instance }, until, ({ sketch }) => {

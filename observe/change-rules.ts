@@ -30,7 +30,10 @@ export function blameChange(finding: Finding, facts: Facts): Finding {
   const { signer, change, policy, at, undoneAt, undo } = suspect;
   const others = suspects.filter((other) => other.policy !== policy).length;
   const more = others === 0 ? "" : ` (and ${others} more of its policies changed)`;
-  const reason = `${finding.reason} It began after ${signer} ${change} ${policy} at ${formatClock(at)}${more}.`;
+  // A bare name such as "a" would read as a word of the sentence.
+  const isAgent = facts.surroundings.nodes.some(({ name }) => name === signer);
+  const who = isAgent ? `agent ${signer}` : signer;
+  const reason = `${finding.reason} It began after ${who} ${change} ${policy} at ${formatClock(at)}${more}.`;
   if (undoneAt === null) {
     return { ...finding, reason, remedy: `${finding.remedy}; to undo the change: ${undo}` };
   }

@@ -59,9 +59,10 @@ export interface Facts {
   /** Unmet requirements, unserved listeners and certificates that end; these are known only for the present. */
   readonly violations: readonly Finding[];
   readonly troubleSince: (
-    what: keyof Sum & ("errors" | "failures" | "refused" | "limited" | "unretried"),
+    what: keyof Sum & ("breakdowns" | "failures" | "refused" | "limited" | "unretried"),
     service: string,
-    instance?: string,
+    /** Counts only the requests at this instance, or of this caller. */
+    only?: { readonly instance?: string; readonly from?: string },
   ) => number;
   readonly slowSince: (service: string, instance: string, limitMs: number) => number;
 }

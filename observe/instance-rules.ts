@@ -78,7 +78,7 @@ function failing(service: JudgedService, instance: JudgedInstance, facts: Facts)
   return {
     ...aboutOf(service, "instance_errors", instance),
     level: levelOf(service.signals) === "critical" ? "critical" : "warning",
-    since: facts.troubleSince("failures", service.key, id),
+    since: facts.troubleSince("failures", service.key, { instance: id }),
     title: isAvoided
       ? `${name} is avoided: it failed, or did not answer in time`
       : `${name} fails ${share} of its requests`,

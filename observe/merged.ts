@@ -211,11 +211,12 @@ export class Merged {
     return began * BUCKET_MS;
   }
 
-  #sumOf(bucket: number, { to, instance }: Partial<FlowName>): Sum {
+  #sumOf(bucket: number, { from, to, instance }: Partial<FlowName>): Sum {
     const sum = new Sum();
     for (const part of this.#parts.values()) {
       part.read(bucket, this.#reader, (flow) => {
         if (flow.to !== to || (instance ?? flow.instance) !== flow.instance) return;
+        if (from !== undefined && flow.from !== from) return;
         sum.add(this.#reader);
       });
     }

@@ -62,10 +62,11 @@ function withoutInstance(service: JudgedService, facts: Facts): Finding | undefi
     facts.tally.addressed.get(key)?.requests !== sum.requests;
   if (isRouted || isUnrouted(service, facts)) return undefined;
   const about = { service: key, node: null };
-  const since = signals.rate > 0 ? facts.troubleSince("errors", key) : lostSince(service, facts);
+  const since =
+    sum.breakdowns > 0 ? facts.troubleSince("breakdowns", key) : lostSince(service, facts);
   if (!isKnown) {
     // Routes may answer requests to Gateways and to services without instances.
-    if (sum.errors - sum.refused - sum.limited < TELLING_REQUESTS) return undefined;
+    if (sum.breakdowns < TELLING_REQUESTS) return undefined;
     const callers = callersOf(key, facts, ({ errors }) => errors > 0);
     return {
       ...about,
@@ -143,7 +144,7 @@ function failing(service: JudgedService, facts: Facts): Finding | undefined {
   return {
     service: kind === "outside" ? null : key,
     node: null,
-    since: facts.troubleSince("errors", key),
+    since: facts.troubleSince("breakdowns", key),
     id: `service_errors ${key}`,
     rule: "service_errors",
     level,
@@ -219,13 +220,16 @@ function unretried({ key, name, sum }: JudgedService, facts: Facts): Finding | u
 function limited({ key, name, sum, instances }: JudgedService, facts: Facts): Finding | undefined {
   if (sum.limited < TELLING_REQUESTS) return undefined;
   const callers = callersOf(key, facts, (each) => each.limited > 0);
+  const onsets = [...facts.tally.edges()]
+    .filter((edge) => edge.to === key && edge.sum.limited > 0)
+    .map(({ from }) => facts.troubleSince("limited", key, { from }));
   // A RateLimit holds for the service as a whole, however many instances it has.
   const isPolicy =
     facts.tally.breakdowns.commonEnding(key, (each) => each.limited) === "rate_limited";
   return {
     service: key,
     node: null,
-    since: facts.troubleSince("limited", key),
+    since: Math.min(...onsets),
     id: `limit ${key}`,
     rule: "limit",
     level: sum.limited / sum.requests >= 0.1 ? "critical" : "warning",
@@ -248,7 +252,7 @@ export const refusalFindings: FindingsOf = (facts) =>
       return {
         service: to.includes("/") ? to : null,
         node: null,
-        since: facts.troubleSince("refused", to),
+        since: facts.troubleSince("refused", to, { from }),
         id: `refused_caller ${from} ${to}`,
         rule: "refused_caller",
         level: "warning",

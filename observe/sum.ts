@@ -35,16 +35,20 @@ export class Sum {
     return this.sketch.total;
   }
 
+  /** Errors other than refusals and limits, which have findings of their own. */
+  get breakdowns(): number {
+    return this.errors - this.refused - this.limited;
+  }
+
   /** As the callers of a service see it. */
   ofRequests(seconds: number): Signals {
     const { requests, errors } = this;
     return this.#signals(requests / seconds, requests === 0 ? 0 : errors / requests);
   }
 
-  /** Without refusals and limits, which have findings of their own. `requests`: those of which they are a share. */
+  /** Counts only breakdowns as errors. `requests`: those of which they are a share. */
   ofBreakdowns(seconds: number, requests = this.requests): Signals {
-    const { errors, refused, limited } = this;
-    const share = requests === 0 ? 0 : (errors - refused - limited) / requests;
+    const share = requests === 0 ? 0 : this.breakdowns / requests;
     return this.#signals(requests / seconds, share);
   }
 

@@ -7,7 +7,7 @@ const METHODS_NAMED_MAX = 3;
 
 /** The most common ending of its failed requests, apart from refusals and limits; "" if unknown. */
 export function commonFailure({ key }: JudgedService, { tally }: Facts): string {
-  return tally.breakdowns.commonEnding(key, (sum) => sum.errors - sum.refused - sum.limited);
+  return tally.breakdowns.commonEnding(key, (sum) => sum.breakdowns);
 }
 
 /** Sentences, each after a space: how requests end, and which gRPC methods fail. */

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import type { AppliedChange } from "../../observe/facts.ts";
-import { SimulatedMesh } from "./simulated-mesh.ts";
+import { type Hit, SimulatedMesh } from "./simulated-mesh.ts";
 
 const UNDO = "grapevine policy rollback httproute/web --namespace default --to 1";
 
@@ -52,4 +52,67 @@ it("offers no second rollback, and looks elsewhere if errors outlast the first",
   expect(said(mesh)).not.toContain("rollback");
   mesh.run(60, 10, () => ({ status: 500 }));
   expect(said(mesh)).not.toContain("bob");
+});
+
+it("says that a signer is an agent", () => {
+  expect(said(broken(0, { signer: "a" }))).toContain("It began after agent a changed HTTPRoute");
+});
+
+/** A policy turns `other` away from the start; after a second change, `front` fares as `hit` says. */
+function afterEarlierRefusals(
+  kind: string,
+  earlier: Partial<Hit>,
+  hit: Partial<Hit>,
+  gapSeconds = 0,
+) {
+  const mesh = new SimulatedMesh(["a", "b"], [{ name: "web", nodes: ["a", "b"] }]);
+  const apply = (change: AppliedChange["change"], undo: string) => {
+    const about = { kind, policy: `${kind} default/web`, services: ["default/web"] };
+    mesh.policyChanges.push({
+      ...about,
+      at: mesh.nowMs,
+      signer: "bob",
+      change,
+      undo,
+      undoneAt: null,
+    });
+  };
+  const call = (from: string, seconds: number, ending: Partial<Hit>) => {
+    for (let second = 0; second < seconds; second += 1) {
+      mesh.run(1, 0);
+      for (let sent = 0; sent < 5; sent += 1) mesh.call(from, "web", "a", () => ending);
+      mesh.answers().verdict;
+    }
+  };
+  apply("created", "delete");
+  call("default/other", 10, earlier);
+  mesh.run(4 + gapSeconds, 0);
+  const changedAt = mesh.nowMs;
+  apply("changed", "rollback");
+  call("default/front", 10, hit);
+  return { changedAt, findings: mesh.answers().verdict.findings };
+}
+
+const REFUSED = { status: 403, error: "access_denied" };
+const LIMITED = { status: 429, error: "rate_limited" };
+
+it.each([
+  ["refused_caller default/front default/web", "AccessPolicy", REFUSED, REFUSED, 0],
+  ["limit default/web", "RateLimit", LIMITED, LIMITED, 40],
+  ["service_errors default/web", "HTTPRoute", REFUSED, { status: 500 }, 0],
+])("does not date %s from the refusals of another caller", (id, kind, earlier, hit, gapSeconds) => {
+  const { changedAt, findings } = afterEarlierRefusals(kind, earlier, hit, gapSeconds);
+  expect(findings.find((finding) => finding.id === id)).toMatchObject({
+    since: changedAt,
+    reason: expect.stringContaining(`bob changed ${kind}`),
+    remedy: expect.stringMatching(/undo the change: rollback$/),
+  });
+});
+
+it("keeps the onset of the caller that was refused first", () => {
+  const { changedAt, findings } = afterEarlierRefusals("AccessPolicy", REFUSED, REFUSED);
+  expect(findings.find(({ id }) => id.includes("default/other"))).toMatchObject({
+    since: changedAt - 14_000,
+    reason: expect.stringContaining("bob created"),
+  });
 });
