@@ -164,6 +164,7 @@ function ratioTable(rows: readonly Row[]): string[] {
 function estimateText(found: Estimate | undefined, better: Row["better"]): string {
   if (found === undefined) return "";
   const [ratio, low, high] = [found.ratio, found.low, found.high].map((each) => each.toFixed(2));
+  if (!Number.isFinite(found.high)) return `${ratio} (one round)`;
   return `${ratio} (${low}-${high}) ${verdictOf(found, better).padEnd("unsure".length)}`;
 }
 
