@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import { GrapevineError } from "../../core/errors.ts";
-import { decodeFileText } from "../../core/file-text.ts";
+import { decodeFileText, explainForeignSyntax } from "../../core/file-text.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { readAtMost } from "../read-at-most.ts";
 
@@ -83,11 +83,12 @@ export function parseIdentityFile(
   kind: IdentityFileKind,
   remedy: string,
 ): Record<string, unknown> {
+  const text = decodeFileText(bytes);
   let document: unknown;
   try {
-    document = JSON.parse(decodeFileText(bytes));
-  } catch {
-    throw invalid(path, "it is not JSON (truncated, or another kind of file)", remedy);
+    document = JSON.parse(text);
+  } catch (cause) {
+    throw invalid(path, whyNotJson(text, cause), remedy);
   }
   if (!isRecord(document) || document["grapevine"] !== kind) {
     throw invalid(path, `it is not a Grapevine ${kind} file`, remedy);
@@ -101,6 +102,18 @@ export function parseIdentityFile(
     );
   }
   return document;
+}
+
+/** The parser's own message is not passed on, because it may quote a private key. */
+function whyNotJson(text: string, cause: unknown): string {
+  if (text.trim() === "") return "it is empty";
+  for (const [at, line] of text.split("\n").entries()) {
+    const foreign = explainForeignSyntax(line.trim());
+    if (foreign !== undefined) return `it is not JSON at line ${at + 1}: ${foreign}`;
+  }
+  const line = /\(line (\d+) column \d+\)$/.exec(message(cause))?.[1];
+  const place = line === undefined ? "" : ` at line ${line}`;
+  return `it is not JSON${place} (truncated, edited, or another kind of file)`;
 }
 
 /** Reads and parses a document of the given kind. Throws `identity_missing` or `identity_invalid`. */

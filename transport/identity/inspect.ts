@@ -62,6 +62,10 @@ export function inspectFile(path: string): Inspection {
     if (read === undefined) throw invalid(file, "its certificate is malformed", REMEDY);
     return { kind: "identity", id: signer.id, trustDomain, roots, certificate: read, warnings };
   }
+  const kind = kindOf(bytes);
+  if (typeof kind === "string" && kind !== "authority") {
+    throw invalid(file, `its field "grapevine" is ${JSON.stringify(kind.slice(0, 32))}`, REMEDY);
+  }
   const document = parseIdentityFile(file, bytes, "authority", REMEDY);
   return {
     kind: "authority",

@@ -196,6 +196,12 @@ describe("an invalid identity is reported:", () => {
     const text = readFileSync(path, "utf8");
     writeFileSync(path, text.slice(0, 200));
     expect(failure(() => loadIdentity(path)).message).toMatch(/web\.id is invalid: it is not JSON/);
+    writeFileSync(path, `\`\`\`json\n${text}\`\`\`\n`);
+    expect(failure(() => loadIdentity(path)).message).toMatch(/line 1: .* Markdown fence/);
+    writeFileSync(path, text.replace('"version": 1', '"version": 1,'));
+    expect(failure(() => loadIdentity(path)).message).toMatch(/not JSON at line 3/);
+    writeFileSync(path, "");
+    expect(failure(() => loadIdentity(path)).message).toMatch(/it is empty/);
     writeFileSync(path, JSON.stringify({ grapevine: "authority", version: 1 }));
     expect(failure(() => loadIdentity(path)).message).toMatch(/not a Grapevine identity file/);
     writeFileSync(path, text.replace('"version": 1', '"version": 9'));
