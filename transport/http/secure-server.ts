@@ -45,13 +45,17 @@ export function secureServer(
   // A resumed session would skip the check of the client's certificate, which may have expired.
   const secureOptions = clients?.isOptional === false ? constants.SSL_OP_NO_TICKET : 0;
   const ca = clients === undefined ? {} : { ca: authorities, secureOptions };
-  const endOf = (name: string | false | null) => endFor((name || "").toLowerCase());
+  // Node forgets the name when a session of TLS 1.2 is resumed.
+  const hosts = new WeakMap<Socket, string>();
+  const hostOf = (secure: unknown) => hosts.get((secure as { _parent: Socket })._parent) ?? "";
   const options: TlsOptions = {
     ...ca,
     handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
     requestCert: clients !== undefined,
     rejectUnauthorized: clients?.isOptional === false,
-    ALPNCallback: ({ servername, protocols }) => selectProtocol(endOf(servername), protocols),
+    ALPNCallback({ protocols }) {
+      return selectProtocol(endFor(hostOf(this)), protocols);
+    },
   };
   // Each set of certificates has a server of its own, because an SNICallback loses the selected protocol
   // (ALPN) when the client has to repeat its hello (HelloRetryRequest).
@@ -63,14 +67,18 @@ export function secureServer(
     if (known !== undefined) return known;
     // Drops the servers of certificates that have been renewed.
     if (servers.size >= SERVERS_MAX) servers.clear();
-    const server = createServer({ ...options, cert, key }, (socket) =>
-      onSecure(socket, endOf(socket.servername)),
-    );
+    const server = createServer({ ...options, cert, key }, (socket) => {
+      socket.servername = hostOf(socket);
+      // Node leaves the connection open after an invalid record.
+      socket.on("error", () => socket.destroy());
+      onSecure(socket, endFor(socket.servername));
+    });
     server.on("tlsClientError", (_error, socket) => socket.destroy());
     servers.set(cert.join(""), server);
     return server;
   };
   return (socket, host) => {
+    hosts.set(socket, host.toLowerCase());
     const pairs = [certificateFor(host.toLowerCase()) ?? []].flat();
     if (pairs.length === 0) socket.destroy();
     else serverFor(pairs).emit("connection", socket);

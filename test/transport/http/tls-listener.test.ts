@@ -11,8 +11,9 @@ import { createTlsListener, type TlsListenerOptions } from "../../../transport/h
 import type { ClientCertificates } from "../../../transport/http/secure-server.ts";
 import { EXAMPLE_CERT, EXAMPLE_KEY } from "../../integration/example-certificate.ts";
 import { listener as listenerOf, object } from "../../policies/gateways/fixture.ts";
+import { until } from "../../support/polling.ts";
 import { AUTHORITY, FORMER_CLIENT } from "./renewed-authority.ts";
-import { Rig } from "./rig.ts";
+import { portOf, Rig } from "./rig.ts";
 
 const PAIR = { cert: EXAMPLE_CERT, key: EXAMPLE_KEY };
 const ENDS: Readonly<Record<string, TlsEnd>> = {
@@ -143,6 +144,41 @@ it("lets clients resume their sessions", async () => {
   await once(second, "secureConnect");
   expect(second.isSessionReused()).toBe(true);
   second.destroy();
+  await listener.close();
+});
+
+it("routes a resumed session of TLS 1.2 by its host name", async () => {
+  await rig.serveRaw("db", greet, "tcp");
+  const listener = await listen("", undefined, routed());
+  const place = { port, host: "127.0.0.1", servername: "db.example.org" };
+  const first = connect({ ...place, maxVersion: "TLSv1.2", rejectUnauthorized: false });
+  const [session] = (await once(first, "session")) as [Buffer];
+  first.destroy();
+  const own = { session, maxVersion: "TLSv1.2", ALPNProtocols: ["postgresql"] };
+  expect(await exchange("db.example.org", own)).toBe("db hello");
+  await listener.close();
+});
+
+it("closes a connection after an invalid record", async () => {
+  await rig.serveRaw("db", greet, "tcp");
+  const listener = await listen("db");
+  const raw = net.connect({ port, host: "127.0.0.1", allowHalfOpen: true }).on("error", () => {});
+  const relay = net.createServer((near) =>
+    near
+      .on("error", () => {})
+      .pipe(raw, { end: false })
+      .pipe(near),
+  );
+  await once(relay.listen(0, "127.0.0.1"), "listening");
+  const place = { port: portOf(relay), host: "127.0.0.1", servername: "db.example.org" };
+  const client = connect({ ...place, rejectUnauthorized: false }).on("error", () => {});
+  client.write("hello");
+  await once(client, "data");
+  raw.unpipe().resume();
+  raw.write(Buffer.concat([Buffer.of(23, 3, 3, 0, 32), Buffer.alloc(32)]));
+  await until(() => raw.readableEnded || raw.destroyed);
+  for (const socket of [client, raw]) socket.destroy();
+  relay.close();
   await listener.close();
 });
 
