@@ -40,11 +40,7 @@ export const RECEIVED = SEALED + SEALED_BYTES;
 export const RECEIVED_READ_BYTES = 256 * KIB;
 const RECEIVED_BYTES = SEALED_BYTES + RECEIVED_READ_BYTES;
 
-/** Output that waits for the end of a turn; filled by transport/loop/outbox.ts. */
-export const OUTBOX = RECEIVED + RECEIVED_BYTES + SHIFT;
-export const OUTBOX_BYTES = 512 * KIB;
-
-const BYTES = OUTBOX + OUTBOX_BYTES;
+const BYTES = RECEIVED + RECEIVED_BYTES;
 
 /** Three views of the same memory. The kernel zeroes and commits a page when it is first touched. */
 export const buffer = Buffer.alloc(BYTES);

@@ -7,7 +7,6 @@ import { performance } from "node:perf_hooks";
 import { getSystemErrorName } from "node:util";
 import { holdTime, releaseTime } from "../clock.ts";
 import type { NodeLoop } from "./node-loop.ts";
-import { Outbox } from "./outbox.ts";
 import type { SocketCalls } from "./socket-calls.ts";
 import { EAGAIN, EVENT_ID, EVENT_MORE, EVENT_WORDS, type SystemCalls } from "./system-calls.ts";
 import { takeTurn, throwLater } from "./turn-end.ts";
@@ -64,7 +63,6 @@ export function systemError(syscall: "read" | "write", errno: number): Error {
 
 export class Epoll {
   readonly sockets: SocketCalls;
-  readonly outbox = new Outbox();
   readonly #calls: SystemCalls;
   readonly #descriptor: number;
   readonly #loop: NodeLoop;
@@ -197,17 +195,12 @@ export class Epoll {
   #deliverAll(): void {
     const { events } = this.#calls;
     const end = this.#count * EVENT_WORDS;
-    this.outbox.open();
-    try {
-      for (let at = 0; at < end; at += EVENT_WORDS) {
-        const id = events[at + EVENT_ID] as number;
-        const mayHaveMore = ((events[at] as number) & EVENT_MORE) !== 0;
-        const watched = this.#watched[id];
-        if (watched !== undefined) this.#show(watched, mayHaveMore);
-        else if (id === NODE) this.#isNodeReady = true;
-      }
-    } finally {
-      this.outbox.close();
+    for (let at = 0; at < end; at += EVENT_WORDS) {
+      const id = events[at + EVENT_ID] as number;
+      const mayHaveMore = ((events[at] as number) & EVENT_MORE) !== 0;
+      const watched = this.#watched[id];
+      if (watched !== undefined) this.#show(watched, mayHaveMore);
+      else if (id === NODE) this.#isNodeReady = true;
     }
   }
 

@@ -16,7 +16,6 @@ import { resetSocket } from "../reset-socket.ts";
 import { type AcceptedSocket, asSocket, BareSocket } from "./bare-socket.ts";
 import { type Epoll, epollInUse, inputError, systemError, type Watched } from "./epoll.ts";
 import { interceptWriteErrors, writeByNode } from "./node-writes.ts";
-import { NO_PARCEL, type Sender } from "./outbox.ts";
 import { Rest } from "./rest.ts";
 import { shareReads } from "./shared-reads.ts";
 import { currentTurn, flushAtTurnEnd, throwLater } from "./turn-end.ts";
@@ -109,7 +108,7 @@ function nameOf(address: string, port: number | undefined): string {
 const CONN = Symbol("conn");
 type UsedSocket = net.Socket & { [CONN]: NetConn };
 
-class NetConn implements Conn, Sender, Watched {
+class NetConn implements Conn, Watched {
   isClosed = false;
   queuedBytes = 0;
   readonly #handler: ConnHandler;
@@ -142,9 +141,6 @@ class NetConn implements Conn, Sender, Watched {
   #mayHaveMore = false;
   /** Set while output is merged, until the end of the turn or until Node has sent what precedes it. */
   #backlog: ByteQueue | undefined;
-  /** Output in the outbox, which precedes all that is written later; and whether the end follows it. */
-  #parcel = NO_PARCEL;
-  #isEndDeferred = false;
   #isIntercepted = false;
   #turn = 0;
   #shortWrites = 0;
@@ -220,7 +216,6 @@ class NetConn implements Conn, Sender, Watched {
 
   /** Creates Node's socket if the connection is bare. */
   #needSocket(): net.Socket | undefined {
-    this.#sendDeferred();
     const bare = this.#bare;
     this.#bare = undefined;
     if (bare !== undefined) this.use(bare.toSocket());
@@ -306,30 +301,8 @@ class NetConn implements Conn, Sender, Watched {
 
   write(at: number, length: number): void {
     if (this.isClosed || length === 0 || this.#writeError !== undefined) return;
-    const outbox = this.#epoll?.outbox;
-    if (this.#parcel !== NO_PARCEL) {
-      if (!this.#isEndDeferred && outbox?.extend(this.#parcel, at, length) === true) return;
-      this.#sendDeferred();
-    }
     if (this.#backlog === undefined && this.#isDripping(length)) flushAtTurnEnd(this.#holdBack());
-    if (outbox !== undefined && this.#isDirect()) this.#parcel = outbox.add(this, at, length);
-    if (this.#parcel === NO_PARCEL) this.#send(at, length);
-  }
-
-  sendParcel(at: number, length: number): void {
-    this.#parcel = NO_PARCEL;
-    this.#send(at, length);
-    if (this.#isEndDeferred) this.end();
-  }
-
-  #sendDeferred(): void {
-    if (this.#parcel !== NO_PARCEL) this.#epoll?.outbox.send(this.#parcel);
-  }
-
-  #send(at: number, length: number): void {
-    if (this.isClosed || this.#writeError !== undefined) return;
-    const epoll = this.#isDirect() ? this.#epoll : undefined;
-    const sent = epoll?.write(this.#descriptor, at, length, this.#isEndExpected) ?? 0;
+    const sent = this.#backlog === undefined ? this.#writeDirectly(at, length) : 0;
     if (sent === length) return;
     const error = sent < 0 ? systemError("write", this.#epoll?.errno ?? 0) : undefined;
     const socket = this.#needSocket();
@@ -388,10 +361,11 @@ class NetConn implements Conn, Sender, Watched {
     if (!this.isClosed) this.#handler.onDrain();
   }
 
-  /** No output waits in Node or for it, so the next may go straight to the descriptor. */
-  #isDirect(): boolean {
-    if (this.#backlog !== undefined || this.#isEnding || !this.#hasDescriptor()) return false;
-    return this.#socket === undefined || this.#socket.writableLength === 0;
+  /** Returns how many bytes the kernel has accepted, and -1 on an error. */
+  #writeDirectly(at: number, length: number): number {
+    if (this.#epoll === undefined || this.#isEnding || !this.#hasDescriptor()) return 0;
+    const isWaiting = this.#socket !== undefined && this.#socket.writableLength > 0;
+    return isWaiting ? 0 : this.#epoll.write(this.#descriptor, at, length, this.#isEndExpected);
   }
 
   /** The descriptor of a closed socket may already belong to another one. */
@@ -406,9 +380,6 @@ class NetConn implements Conn, Sender, Watched {
 
   end(): void {
     if (this.isClosed || this.#isEnding) return;
-    this.#isEndDeferred = this.#isEndExpected && this.#parcel !== NO_PARCEL;
-    if (this.#isEndDeferred) return;
-    this.#sendDeferred();
     this.#isEnding = true;
     this.#sendBacklog();
     this.#socket?.end();
@@ -421,7 +392,6 @@ class NetConn implements Conn, Sender, Watched {
 
   close(): void {
     if (this.isClosed) return;
-    this.#sendDeferred();
     this.#sendBacklog();
     this.#forget();
     this.#closeBare("close");
@@ -440,7 +410,6 @@ class NetConn implements Conn, Sender, Watched {
 
   reset(): void {
     if (this.isClosed) return;
-    this.#sendDeferred();
     this.#sendBacklog();
     this.#forget();
     this.#closeBare("reset");
