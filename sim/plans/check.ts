@@ -107,7 +107,7 @@ function planSchema(nodes: number, zones: number): Schema {
 /** The reason why a value is not a valid plan; undefined if it is. */
 export function validatePlan(value: unknown): string | undefined {
   if (!isRecord(value)) return "it is not an object";
-  if (value["version"] === `${PLAN_VERSION}`) return '"version" is a text; remove the quotes';
+  if (value["version"] === `${PLAN_VERSION}`) return '"version" is a string; remove the quotes';
   if (value["version"] !== PLAN_VERSION) return `"version" is not ${PLAN_VERSION}`;
   const nodes = conforms(NODES, value["nodes"]) ? value["nodes"] : NODES_MAX;
   const zones = value["zones"];
