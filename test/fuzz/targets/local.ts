@@ -52,7 +52,7 @@ function parsed(input: Uint8Array): { readonly value: unknown } | undefined {
     return { value };
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    holds("the error names the position", / line \d+, column \d+$/.test(error.message));
+    holds("the error names the position", / line \d+, column \d+(: \S.*)?$/.test(error.message));
     return undefined;
   }
 }
