@@ -84,24 +84,16 @@ describe("an agent with three data threads", () => {
     const { listen } = (await fleet.api(near, "PUT", "/v1/forwards", forward)) as typeof forward;
     await ask(near, "http://web.mesh/");
     using inspector = await Inspector.attach(near);
-    let isBlocked = true;
-    const blocked = inspector
-      .run("const end = Date.now() + 1_000; while (Date.now() < end);")
-      .then(() => {
-        isBlocked = false;
-      });
-    let answered = 0;
-    while (isBlocked) {
-      const answers = [
-        ...(await ask(near, "http://web.mesh/", 3)),
-        ...(await ask(far, "http://local.mesh/", 3)),
-        await request({ host: "127.0.0.1", port: listen.split(":")[1] }),
-      ];
-      for (const { status } of answers) expect(status).toBe(200);
-      if (isBlocked) answered += answers.length;
-    }
-    await blocked;
-    expect(answered).toBeGreaterThan(10);
+    await inspector.whileBlocked(`${fleet.directory}/blocked`, async () => {
+      for (let round = 0; round < 2; round += 1) {
+        const answers = [
+          ...(await ask(near, "http://web.mesh/", 3)),
+          ...(await ask(far, "http://local.mesh/", 3)),
+          await request({ host: "127.0.0.1", port: listen.split(":")[1] }),
+        ];
+        for (const { status } of answers) expect(status).toBe(200);
+      }
+    });
   });
 
   it("carries WebSockets and TCP", async () => {

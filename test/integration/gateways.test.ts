@@ -142,19 +142,11 @@ describe("a Gateway", () => {
 
   it("is served by data threads while the main thread is blocked", async () => {
     using inspector = await Inspector.attach(gateway);
-    let isBlocked = true;
-    const blocked = inspector
-      .run("const end = Date.now() + 1_500; while (Date.now() < end);")
-      .then(() => {
-        isBlocked = false;
-      });
-    let answered = 0;
-    while (isBlocked) {
-      await secureGet("www.example.org");
-      if (isBlocked) answered += 1;
-    }
-    await blocked;
-    expect(answered).toBeGreaterThan(5);
+    await inspector.whileBlocked(file("blocked"), async () => {
+      for (let count = 0; count < 6; count += 1) {
+        expect(await secureGet("www.example.org")).toMatchObject({ text: "www.example.org https" });
+      }
+    });
   });
 
   it("is pending while another program has its port, and listens once that has gone", async () => {

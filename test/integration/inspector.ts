@@ -1,7 +1,9 @@
 /** Runs code in the threads of an agent that was started with INSPECTED, through Node's inspector. */
 import { once } from "node:events";
+import { existsSync, rmSync } from "node:fs";
 import { WebSocket } from "ws";
 import type { AgentProcess } from "../support/fleet.ts";
+import { until } from "../support/polling.ts";
 
 export const INSPECTED = { NODE_OPTIONS: "--inspect=127.0.0.1:0" };
 
@@ -42,6 +44,22 @@ export class Inspector implements Disposable {
   /** Resolves once the code has run in the main thread. */
   async run(code: string): Promise<void> {
     await this.send("Runtime.evaluate", { expression: code });
+  }
+
+  /** Does the work while the main thread is blocked. The thread creates `file`, and waits until it is gone. */
+  async whileBlocked(file: string, work: () => Promise<void>): Promise<void> {
+    const blocked = this.run(`{
+      const { existsSync, writeFileSync } = process.getBuiltinModule("node:fs");
+      writeFileSync(${JSON.stringify(file)}, "");
+      while (existsSync(${JSON.stringify(file)})) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+    }`);
+    try {
+      await until(() => existsSync(file));
+      await work();
+    } finally {
+      rmSync(file, { force: true });
+      await blocked;
+    }
   }
 
   /** Starts the code in one of the data threads. */

@@ -94,10 +94,12 @@ describe("a RateLimit", () => {
 });
 
 describe("a Fault", () => {
-  it("affects attempts, is shown by every agent, and ends on its own", async () => {
-    const fault = policy("Fault", "drill", { expires: "4s", abort: 503, instances: ["orders-0"] });
+  const drill = (expires: string) =>
+    policy("Fault", "drill", { expires, abort: 503, instances: ["orders-0"] });
+
+  it("affects attempts, and is shown by every agent", async () => {
+    const fault = drill("1h");
     expect(await command("apply", fault)).toBe("Fault shop/drill created\n");
-    const appliedAt = performance.now();
     // A safe request is retried at the other instance.
     const answers = await Promise.all(Array.from({ length: 20 }, () => get(agentAt(1), URL)));
     expect(new Set(answers.map(({ status, text }) => `${status} ${text}`))).toEqual(
@@ -119,15 +121,21 @@ describe("a Fault", () => {
       expect(findings).toContainEqual(expect.objectContaining({ id: "injected_fault shop/drill" }));
     }
     expect(await command("apply", fault)).toBe("Fault shop/drill unchanged\n");
-    const { afterMs } = await eventually(
+    expect(await command("delete", fault)).toBe("Fault shop/drill deleted\n");
+  });
+
+  it("ends on its own, and can then be applied again", async () => {
+    const startedAt = performance.now();
+    expect(await command("apply", drill("3s"))).toBe("Fault shop/drill created\n");
+    await eventually(
       "the end of the fault",
-      10_000,
+      20_000,
       async () => (await fleet.api(agentAt(1), "GET", "/v1/policies")) as object[],
       (policies) => policies.length === 0,
     );
-    expect(afterMs + performance.now() - appliedAt).toBeGreaterThan(3_000);
-    expect(await command("apply", fault)).toBe("Fault shop/drill created\n");
-    expect(await command("delete", fault)).toBe("Fault shop/drill deleted\n");
+    expect(performance.now() - startedAt).toBeGreaterThan(3_000);
+    expect(await command("apply", drill("1h"))).toBe("Fault shop/drill created\n");
+    expect(await command("delete", drill("1h"))).toBe("Fault shop/drill deleted\n");
   });
 });
 

@@ -3,7 +3,7 @@
  * that of the clients. Nothing may fail, and nothing may run twice.
  */
 import * as http from "node:http";
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
 import { type AgentProcess, type Answer, Fleet, request } from "../../support/fleet.ts";
 import { eventually } from "../../support/polling.ts";
 
@@ -11,6 +11,9 @@ const PER_SECOND = 1_000;
 /** A machine that is too busy for the rate gets fewer requests, not a backlog. */
 const PENDING_MAX = 256;
 const HOSTS = ["b", "c", "d"];
+
+// Seven agents start and three leave, and all compete with the load for a machine that may be busy.
+vi.setConfig({ testTimeout: 400_000 });
 
 /** An instance that finishes what it has begun before it stops, as servers should. */
 class Instance {

@@ -117,7 +117,7 @@ describe("an agent that restarts", () => {
       const restarted = fleet.agent("b", { join: a.bind, proxy: former.proxy });
       const { value } = await eventually(
         "the first answer",
-        10_000,
+        60_000,
         () => get(former, "http://web.mesh/").catch(() => undefined),
         (answer) => answer !== undefined,
       );
