@@ -1,47 +1,29 @@
 /** What the `ca` commands have in common: the authority's directory, and flags for rights. */
 import { resolve } from "node:path";
 import { readDuration } from "../agent/config/values.ts";
-import { type Call, type Flag, usageError } from "./command.ts";
+import { type Call, type Flag, pathFlag, switchFlag, usageError, valueFlag } from "./command.ts";
 import { reading } from "./registration-flags.ts";
 
-export const CA_FLAG: Flag = {
-  name: "ca",
-  kind: "one",
-  placeholder: "DIR",
-  summary: "directory of the authority",
+export const CA_FLAG: Flag = pathFlag("ca", "DIR", "directory of the authority", {
   fallback: "./ca",
-  complete: "file",
-};
+});
 
 export function listFlag(name: string, summary: string): Flag {
-  return { name, kind: "one", placeholder: "LIST", summary };
+  return valueFlag(name, "LIST", summary);
 }
 
 export function ttlFlag(summary: string, name = "ttl"): Flag {
-  return { name, kind: "one", placeholder: "DURATION", summary };
+  return valueFlag(name, "DURATION", summary);
 }
 
 export function outputFlag(summary: string): Flag {
-  return {
-    name: "output",
-    short: "o",
-    kind: "one",
-    placeholder: "FILE",
-    summary,
-    required: true,
-    complete: "file",
-  };
+  return pathFlag("output", "FILE", summary, { short: "o", required: true });
 }
 
 /** What a certificate says besides its name. */
 export const GRANT_FLAGS: readonly Flag[] = [
-  { name: "zone", kind: "one", placeholder: "ZONE", summary: "bind the identity to this zone" },
-  {
-    name: "region",
-    kind: "one",
-    placeholder: "REGION",
-    summary: "bind the identity to this region",
-  },
+  valueFlag("zone", "ZONE", "bind the identity to this zone"),
+  valueFlag("region", "REGION", "bind the identity to this region"),
   {
     ...listFlag(
       "services",
@@ -49,7 +31,7 @@ export const GRANT_FLAGS: readonly Flag[] = [
     ),
     example: "shop/*",
   },
-  { name: "any-service", kind: "switch", summary: "let the agent offer every service" },
+  switchFlag("any-service", "let the agent offer every service"),
   listFlag("policies", "policy objects that it may sign, in the same form; for operators"),
   listFlag(
     "gateways",

@@ -86,20 +86,35 @@ export class FlagReader {
   }
 }
 
-export const SOCKET_FLAG: Flag = {
-  name: "socket",
-  kind: "one",
-  placeholder: "PATH",
-  summary: "Unix socket of the agent",
+type FlagDetails = Omit<Flag, "name" | "kind" | "placeholder" | "summary">;
+
+export function switchFlag(name: string, summary: string, details?: FlagDetails): Flag {
+  return { name, kind: "switch", summary, ...details };
+}
+
+function flagsLike(like: Pick<Flag, "kind" | "complete">) {
+  return (name: string, placeholder: string, summary: string, details?: FlagDetails): Flag => ({
+    name,
+    ...like,
+    placeholder,
+    summary,
+    ...details,
+  });
+}
+
+export const valueFlag = flagsLike({ kind: "one" });
+export const pathFlag = flagsLike({ kind: "one", complete: "file" });
+export const repeatedFlag = flagsLike({ kind: "many" });
+
+export const SOCKET_FLAG: Flag = pathFlag("socket", "PATH", "Unix socket of the agent", {
   variable: "GRAPEVINE_SOCKET",
-  complete: "file",
-};
+});
 
 /** Flags of every command. */
 export const COMMON_FLAGS: readonly Flag[] = [
   SOCKET_FLAG,
-  { name: "json", kind: "switch", summary: "print JSON on standard output" },
-  { name: "help", short: "h", kind: "switch", summary: "show this help" },
+  switchFlag("json", "print JSON on standard output"),
+  switchFlag("help", "show this help", { short: "h" }),
 ];
 
 /** All flags of the command, its own first. */

@@ -3,26 +3,16 @@ import { resolve } from "node:path";
 import type { NodeStatus } from "../agent/api/status.ts";
 import { defaultDataDir, hostFacts } from "../agent/config/paths.ts";
 import { GrapevineError } from "../core/errors.ts";
-import type { Call, Flag } from "./command.ts";
+import { type Call, type Flag, pathFlag } from "./command.ts";
 
 export const HOST_FLAGS: readonly Flag[] = [
-  {
-    name: "data-dir",
-    kind: "one",
-    placeholder: "DIR",
-    summary: "data directory of the agent, if it is not running",
+  pathFlag("data-dir", "DIR", "data directory of the agent, if it is not running", {
     variable: "GRAPEVINE_DATA_DIR",
     fallback: "as for `grapevine agent`",
-    complete: "file",
-  },
-  {
-    name: "identity",
-    kind: "one",
-    placeholder: "FILE",
-    summary: "identity file of the agent, if it has one and is not running",
+  }),
+  pathFlag("identity", "FILE", "identity file of the agent, if it has one and is not running", {
     variable: "GRAPEVINE_IDENTITY",
-    complete: "file",
-  },
+  }),
 ];
 
 export interface FoundHost {

@@ -3,16 +3,12 @@
 import type { AgentClient } from "../agent/api/agent-client.ts";
 import { GrapevineError } from "../core/errors.ts";
 import type { ServiceName } from "../core/names.ts";
-import { type Flag, usageError } from "./command.ts";
+import { type Flag, usageError, valueFlag } from "./command.ts";
 import { servicePath, shortName } from "./service-names.ts";
 
-export const INSTANCE_FLAG: Flag = {
-  name: "instance",
-  kind: "one",
-  placeholder: "ID",
-  summary: "id of the instance",
+export const INSTANCE_FLAG: Flag = valueFlag("instance", "ID", "id of the instance", {
   complete: "instances",
-};
+});
 
 /** The only instance of the service on this agent. Throws `not_found`, or `usage` if there are more. */
 export async function onlyInstance(agent: AgentClient, name: ServiceName): Promise<string> {

@@ -6,25 +6,13 @@ import { GENERATED_BYTES_MAX, readFileText } from "../agent/config/input-limits.
 import { GrapevineError } from "../core/errors.ts";
 import { type Plan, parsePlan } from "../sim/plans/plan.ts";
 import { drawPlan, PROFILES } from "../sim/plans/profiles.ts";
-import { type Flag, type FlagReader, usageError } from "./command.ts";
+import { type Flag, type FlagReader, usageError, valueFlag } from "./command.ts";
 
 export const PLAN_FLAGS: readonly Flag[] = [
-  {
-    name: "profile",
-    kind: "one",
-    placeholder: "P",
-    complete: PROFILES,
-    summary: "kinds of faults to draw",
-    fallback: "mixed",
-  },
-  { name: "nodes", kind: "one", placeholder: "N", summary: "number of nodes" },
-  {
-    name: "seed",
-    kind: "one",
-    placeholder: "S",
-    summary: "seed of the random choices (default: random)",
-  },
-  { name: "minutes", kind: "one", placeholder: "M", summary: "virtual minutes of faults" },
+  valueFlag("profile", "P", "kinds of faults to draw", { complete: PROFILES, fallback: "mixed" }),
+  valueFlag("nodes", "N", "number of nodes"),
+  valueFlag("seed", "S", "seed of the random choices (default: random)"),
+  valueFlag("minutes", "M", "virtual minutes of faults"),
 ];
 
 const SEED_BOUND = 2 ** 32;

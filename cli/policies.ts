@@ -5,26 +5,23 @@ import { join, resolve } from "node:path";
 import type { PolicyChange } from "../agent/policies/administration.ts";
 import type { PolicyKey, PolicyObject } from "../core/policy.ts";
 import type { WallMillis } from "../core/types.ts";
-import type { Call, Flag } from "./command.ts";
+import { type Call, type Flag, pathFlag, valueFlag } from "./command.ts";
 import { print } from "./output.ts";
 
 const PATH = "/v1/policies";
 
 export const POLICY_FLAGS: readonly Flag[] = [
-  {
-    name: "namespace",
-    kind: "one",
-    placeholder: "NAMESPACE",
-    summary: "namespace of objects that do not specify one; the agent's by default",
-  },
-  {
-    name: "signer",
-    kind: "one",
-    placeholder: "FILE",
-    summary: "operator's identity to sign the change with; by default, the agent signs it",
-    variable: "GRAPEVINE_SIGNER",
-    complete: "file",
-  },
+  valueFlag(
+    "namespace",
+    "NAMESPACE",
+    "namespace of objects that do not specify one; the agent's by default",
+  ),
+  pathFlag(
+    "signer",
+    "FILE",
+    "operator's identity to sign the change with; by default, the agent signs it",
+    { variable: "GRAPEVINE_SIGNER" },
+  ),
 ];
 
 /** The same mistake often concerns all objects of a file. */

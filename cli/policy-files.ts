@@ -7,24 +7,21 @@ import type { PolicyFile } from "../agent/policies/policy-file.ts";
 import { withReadKeys } from "../agent/policies/read-keys.ts";
 import { GrapevineError } from "../core/errors.ts";
 import type { PolicyObject } from "../core/policy.ts";
-import { type Call, type Flag, usageError } from "./command.ts";
+import { type Call, type Flag, repeatedFlag, switchFlag, usageError } from "./command.ts";
 
 export const FILE_FLAGS: readonly Flag[] = [
-  {
-    name: "file",
-    short: "f",
-    kind: "many",
-    placeholder: "FILE|DIR|-",
-    summary: "YAML or JSON file, directory of such files, or - for standard input",
-    complete: "file",
-  },
-  { name: "recursive", short: "R", kind: "switch", summary: "read subdirectories, too" },
-  {
-    name: "skip-kind",
-    kind: "many",
-    placeholder: "KIND",
-    summary: "go on without another system's objects of this kind; may be repeated",
-  },
+  repeatedFlag(
+    "file",
+    "FILE|DIR|-",
+    "YAML or JSON file, directory of such files, or - for standard input",
+    { short: "f", complete: "file" },
+  ),
+  switchFlag("recursive", "read subdirectories, too", { short: "R" }),
+  repeatedFlag(
+    "skip-kind",
+    "KIND",
+    "go on without another system's objects of this kind; may be repeated",
+  ),
 ];
 
 export interface PolicyFiles {

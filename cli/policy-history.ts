@@ -2,16 +2,15 @@
 import type { ObjectHistory } from "../agent/observe/policy-versions.ts";
 import type { PolicyObject } from "../core/policy.ts";
 import { keyOfObject } from "../policies/kinds.ts";
-import { type Call, type Flag, usageError } from "./command.ts";
+import { type Call, type Flag, usageError, valueFlag } from "./command.ts";
 import { warnOfUnheard } from "./output.ts";
 import { readKind } from "./policy-kinds.ts";
 
-export const NAMESPACE_FLAG: Flag = {
-  name: "namespace",
-  kind: "one",
-  placeholder: "NAMESPACE",
-  summary: "namespace of objects that do not specify one; the agent's by default",
-};
+export const NAMESPACE_FLAG: Flag = valueFlag(
+  "namespace",
+  "NAMESPACE",
+  "namespace of objects that do not specify one; the agent's by default",
+);
 
 export interface NamedHistory extends ObjectHistory {
   /** "HTTPRoute shop/orders". */

@@ -7,91 +7,53 @@ import { InvalidValue, readDialAddress, readDuration, readPair } from "../agent/
 import { isLabel } from "../core/names.ts";
 import { closest } from "../core/schema/closest.ts";
 import { SERVICE_PROTOCOLS } from "../core/types.ts";
-import { type Flag, type FlagReader, usageError } from "./command.ts";
+import {
+  type Flag,
+  type FlagReader,
+  pathFlag,
+  repeatedFlag,
+  usageError,
+  valueFlag,
+} from "./command.ts";
 
 export const REGISTRATION_FLAGS: readonly Flag[] = [
-  {
-    name: "port",
-    kind: "many",
-    placeholder: "PORT[:SERVICE_PORT]",
-    summary: "port on 127.0.0.1, and the port callers use; may be repeated",
-  },
-  {
-    name: "address",
-    kind: "one",
-    placeholder: "HOST:PORT",
-    summary: "instead of --port: any address",
-  },
-  {
-    name: "unix",
-    kind: "one",
-    placeholder: "PATH",
-    summary: "instead of --port: a Unix socket",
-    complete: "file",
-  },
-  {
-    name: "instance",
-    kind: "one",
-    placeholder: "ID",
-    summary: "id of the instance: a DNS label, unique within the service",
+  repeatedFlag(
+    "port",
+    "PORT[:SERVICE_PORT]",
+    "port on 127.0.0.1, and the port callers use; may be repeated",
+  ),
+  valueFlag("address", "HOST:PORT", "instead of --port: any address"),
+  pathFlag("unix", "PATH", "instead of --port: a Unix socket"),
+  valueFlag("instance", "ID", "id of the instance: a DNS label, unique within the service", {
     fallback: "<agent>-<port>",
-  },
-  {
-    name: "protocol",
-    kind: "one",
-    placeholder: SERVICE_PROTOCOLS.join("|"),
-    summary: "protocol of the instance",
+  }),
+  valueFlag("protocol", SERVICE_PROTOCOLS.join("|"), "protocol of the instance", {
     fallback: "http",
     complete: SERVICE_PROTOCOLS,
-  },
-  { name: "version", kind: "one", placeholder: "VERSION", summary: "version of the program" },
-  {
-    name: "weight",
-    kind: "one",
-    placeholder: "WEIGHT",
-    summary: "share of the traffic; 0 receives no new requests",
+  }),
+  valueFlag("version", "VERSION", "version of the program"),
+  valueFlag("weight", "WEIGHT", "share of the traffic; 0 receives no new requests", {
     fallback: "1",
-  },
-  { name: "tag", kind: "many", placeholder: "KEY=VALUE", summary: "tag; may be repeated" },
-  {
-    name: "check",
-    kind: "one",
-    placeholder: "http[s]:/PATH|tcp|grpc[s]|ttl|exec:COMMAND",
-    summary: "health check",
+  }),
+  repeatedFlag("tag", "KEY=VALUE", "tag; may be repeated"),
+  valueFlag("check", "http[s]:/PATH|tcp|grpc[s]|ttl|exec:COMMAND", "health check", {
     complete: ["http:/", "https:/", "tcp", "grpc", "grpcs", "ttl", "exec:"],
-  },
-  {
-    name: "check-interval",
-    kind: "one",
-    placeholder: "DURATION",
-    summary: "time between checks; for ttl: how long a report stays valid",
-  },
-  {
-    name: "check-timeout",
-    kind: "one",
-    placeholder: "DURATION",
-    summary: "time after which a check fails",
-    fallback: "2s",
-  },
-  {
-    name: "check-host",
-    kind: "one",
-    placeholder: "HOST",
-    summary: "Host or :authority of an http[s] or grpc[s] check",
+  }),
+  valueFlag(
+    "check-interval",
+    "DURATION",
+    "time between checks; for ttl: how long a report stays valid",
+  ),
+  valueFlag("check-timeout", "DURATION", "time after which a check fails", { fallback: "2s" }),
+  valueFlag("check-host", "HOST", "Host or :authority of an http[s] or grpc[s] check", {
     fallback: "the instance's address",
-  },
-  {
-    name: "check-header",
-    kind: "many",
-    placeholder: "NAME:VALUE",
-    summary: "header of an http[s] or grpc[s] check; may be repeated",
-  },
-  {
-    name: "check-server-name",
-    kind: "one",
-    placeholder: "HOST",
-    summary: "host name that an https or grpcs check asks for",
-  },
+  }),
+  repeatedFlag(
+    "check-header",
+    "NAME:VALUE",
+    "header of an http[s] or grpc[s] check; may be repeated",
+  ),
+  valueFlag("check-server-name", "HOST", "host name that an https or grpcs check asks for"),
 ];
 
 type Check = Readonly<Record<string, string | number | Readonly<Record<string, string>>>>;

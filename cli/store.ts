@@ -6,37 +6,29 @@ import { decodeValue, UNDECODABLE } from "../core/actors/values.ts";
 import { GrapevineError } from "../core/errors.ts";
 import { type Copied, type Progress, pagesOf } from "../transport/actor-store/copy.ts";
 import { defaultLocation, type OpenStore, openStore } from "../transport/actor-store/open.ts";
-import { type Call, type Flag, usageError } from "./command.ts";
+import { type Call, type Flag, pathFlag, usageError, valueFlag } from "./command.ts";
 import { plainValue } from "./plain-value.ts";
 
 const LIMIT_DEFAULT = 100;
 const PROGRESS_INTERVAL_MS = 1_000;
 
-export const STORE_FLAG: Flag = {
-  name: "store",
-  kind: "one",
-  placeholder: "PATH|URL",
-  summary: "SQLite file or postgres:// URL of the store",
-  variable: "GRAPEVINE_STORE",
-  fallback: "./actors.db",
-  complete: "file",
-};
+export const STORE_FLAG: Flag = pathFlag(
+  "store",
+  "PATH|URL",
+  "SQLite file or postgres:// URL of the store",
+  { variable: "GRAPEVINE_STORE", fallback: "./actors.db" },
+);
 
-export const NAMESPACE_FLAG: Flag = {
-  name: "namespace",
-  kind: "one",
-  placeholder: "NAMESPACE",
-  summary: "namespace of the actor type",
-  fallback: "default",
-};
+export const NAMESPACE_FLAG: Flag = valueFlag(
+  "namespace",
+  "NAMESPACE",
+  "namespace of the actor type",
+  { fallback: "default" },
+);
 
-export const LIMIT_FLAG: Flag = {
-  name: "limit",
-  kind: "one",
-  placeholder: "NUMBER",
-  summary: "most rows to show",
+export const LIMIT_FLAG: Flag = valueFlag("limit", "NUMBER", "most rows to show", {
   fallback: `${LIMIT_DEFAULT}`,
-};
+});
 
 export function locationOf(call: Call, given = call.values.one("store")): string {
   const location = given ?? defaultLocation(call.terminal.env);

@@ -1,25 +1,15 @@
 /** `explain --host`: shows how the routes in force would handle a request, without sending it. */
 import type { SupposedDecision } from "../agent/policies/preview.ts";
-import { type Call, type Flag, usageError } from "./command.ts";
+import { type Call, type Flag, repeatedFlag, usageError, valueFlag } from "./command.ts";
 import { print } from "./output.ts";
 import { printable } from "./text-table.ts";
 
 export const SUPPOSED_FLAGS: readonly Flag[] = [
-  {
-    name: "host",
-    kind: "one",
-    placeholder: "HOST",
-    summary: "suppose a request to this service, such as web.shop.mesh",
-  },
-  { name: "path", kind: "one", placeholder: "PATH", summary: "with this path", fallback: "/" },
-  { name: "method", kind: "one", placeholder: "METHOD", summary: "method", fallback: "GET" },
-  { name: "header", kind: "many", placeholder: "NAME:VALUE", summary: "with this header" },
-  {
-    name: "from",
-    kind: "one",
-    placeholder: "NAMESPACE",
-    summary: "namespace of the caller; the agent's by default",
-  },
+  valueFlag("host", "HOST", "suppose a request to this service, such as web.shop.mesh"),
+  valueFlag("path", "PATH", "with this path", { fallback: "/" }),
+  valueFlag("method", "METHOD", "method", { fallback: "GET" }),
+  repeatedFlag("header", "NAME:VALUE", "with this header"),
+  valueFlag("from", "NAMESPACE", "namespace of the caller; the agent's by default"),
 ];
 
 export async function explainSupposed(call: Call): Promise<number> {

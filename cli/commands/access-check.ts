@@ -5,7 +5,7 @@ import type { PolicyObject } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { fieldsAt, valueAt } from "../../policies/documents/fields.ts";
 import { isPort } from "../../transport/capture/rules.ts";
-import { type Command, usageError } from "../command.ts";
+import { type Command, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { FILE_FLAGS, readPolicyFiles, warn } from "../policy-files.ts";
 import { readServiceName } from "../service-names.ts";
@@ -24,27 +24,11 @@ export const command: Command = {
     { name: "PATH", required: false },
   ],
   flags: [
-    {
-      name: "from",
-      kind: "one",
-      placeholder: "CALLER",
-      summary: "a workload such as shop/web, or an agent such as node:web-17",
+    valueFlag("from", "CALLER", "a workload such as shop/web, or an agent such as node:web-17", {
       required: true,
-    },
-    {
-      name: "to",
-      kind: "one",
-      placeholder: "SERVICE",
-      summary: "[NAMESPACE/]NAME",
-      required: true,
-      complete: "services",
-    },
-    {
-      name: "port",
-      kind: "one",
-      placeholder: "PORT",
-      summary: "for rules with ports: that of the service, or of its pods",
-    },
+    }),
+    valueFlag("to", "SERVICE", "[NAMESPACE/]NAME", { required: true, complete: "services" }),
+    valueFlag("port", "PORT", "for rules with ports: that of the service, or of its pods"),
     ...FILE_FLAGS,
   ],
   examples: [

@@ -1,5 +1,5 @@
 /** `grapevine access default-deny`: closes a namespace to all callers that no policy admits. */
-import type { Command } from "../command.ts";
+import { type Command, switchFlag } from "../command.ts";
 import { changePolicies, POLICY_FLAGS } from "../policies.ts";
 
 export const command: Command = {
@@ -11,7 +11,7 @@ export const command: Command = {
     "accesspolicy/default-deny`.",
   positionals: [{ name: "NAMESPACE", required: true }],
   flags: [
-    { name: "dry-run", kind: "switch", summary: "only count and log what would be refused" },
+    switchFlag("dry-run", "only count and log what would be refused"),
     ...POLICY_FLAGS.filter(({ name }) => name !== "namespace"),
   ],
   examples: ["grapevine access default-deny shop --dry-run", "grapevine access default-deny shop"],

@@ -9,7 +9,7 @@ import { SETTING_KEYS, SETTINGS, variableOf } from "../../agent/config/settings.
 import type { Preflight } from "../../agent/daemon/preflight.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { parentLink } from "../../transport/capture/parent-link.ts";
-import type { Call, Command, Flag } from "../command.ts";
+import { type Call, type Command, type Flag, pathFlag, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { printable } from "../text-table.ts";
 
@@ -17,19 +17,13 @@ import { printable } from "../text-table.ts";
 const ANSWER_TIMEOUT_MS = 2_000;
 
 const FLAGS: readonly Flag[] = [
-  {
-    name: "config",
-    kind: "one",
-    placeholder: "FILE",
-    summary: "YAML file with any of these settings, and services to register",
+  pathFlag("config", "FILE", "YAML file with any of these settings, and services to register", {
     variable: "GRAPEVINE_CONFIG",
-    complete: "file",
-  },
-  {
-    name: "check",
-    kind: "switch",
-    summary: "report what would keep the agent from starting or joining, without starting it",
-  },
+  }),
+  switchFlag(
+    "check",
+    "report what would keep the agent from starting or joining, without starting it",
+  ),
   ...SETTING_KEYS.map((key): Flag => {
     const { flag, kind, placeholder, summary, example, fallback, derived, format } = SETTINGS[key];
     const isSwitch = kind === "switch";

@@ -4,7 +4,7 @@ import type { Verification } from "../../agent/audit/verify.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import { listNames } from "../../observe/format.ts";
-import { type Call, type Command, usageError } from "../command.ts";
+import { type Call, type Command, usageError, valueFlag } from "../command.ts";
 import { print, warnOfUnheard } from "../output.ts";
 import { printable } from "../text-table.ts";
 
@@ -20,13 +20,7 @@ export const command: Command = {
     "holds a head of it.",
   positionals: [{ name: "DIR", required: false, complete: "file" }],
   flags: [
-    {
-      name: "member",
-      kind: "one",
-      placeholder: "NAME|ID",
-      summary: "agent that wrote the log in DIR",
-      complete: "members",
-    },
+    valueFlag("member", "NAME|ID", "agent that wrote the log in DIR", { complete: "members" }),
   ],
   examples: ["grapevine audit verify", "grapevine audit verify ./audit --member web-17"],
   async run(call) {

@@ -1,6 +1,6 @@
 /** `grapevine ca init`: creates the offline certificate authority of a trust domain. */
 import { argumentOrAuthorityDir, CA_FLAG } from "../authority.ts";
-import type { Command } from "../command.ts";
+import { type Command, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { newPassphrase } from "../passphrase.ts";
 
@@ -14,13 +14,9 @@ export const command: Command = {
   positionals: [{ name: "DIR", required: false, complete: "file" }],
   flags: [
     CA_FLAG,
-    {
-      name: "trust-domain",
-      kind: "one",
-      placeholder: "NAME",
-      summary: "trust domain in identities: spiffe://NAME/…",
+    valueFlag("trust-domain", "NAME", "trust domain in identities: spiffe://NAME/…", {
       required: true,
-    },
+    }),
   ],
   examples: [
     "grapevine ca init --trust-domain example.org",

@@ -12,7 +12,7 @@ import {
   readTtl,
   ttlFlag,
 } from "../authority.ts";
-import { type Command, usageError } from "../command.ts";
+import { type Command, repeatedFlag, switchFlag, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { knownPassphrase } from "../passphrase.ts";
@@ -30,29 +30,20 @@ export const command: Command = {
   positionals: [],
   flags: [
     CA_FLAG,
-    {
-      name: "name",
-      kind: "one",
-      placeholder: "NAME",
-      summary: "name of the host, or a pattern with *",
+    valueFlag("name", "NAME", "name of the host, or a pattern with *", {
       required: true,
       example: "web-*",
-    },
-    {
-      name: "join",
-      kind: "many",
-      placeholder: "HOST[:PORT]",
-      summary: "member that the host asks first; may be repeated",
+    }),
+    repeatedFlag("join", "HOST[:PORT]", "member that the host asks first; may be repeated", {
       required: true,
-    },
+    }),
     ...GRANT_FLAGS,
-    { name: "reusable", kind: "switch", summary: "admit any number of hosts, at any issuer" },
-    {
-      name: "issuer",
-      kind: "one",
-      placeholder: "NAME",
-      summary: "the one issuer that accepts a single-use invite; by default, the first",
-    },
+    switchFlag("reusable", "admit any number of hosts, at any issuer"),
+    valueFlag(
+      "issuer",
+      "NAME",
+      "the one issuer that accepts a single-use invite; by default, the first",
+    ),
     ttlFlag("how long it can be used: 24h by default, 30d with --reusable"),
     outputFlag("file to write (mode 0600)"),
   ],

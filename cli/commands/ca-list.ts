@@ -2,7 +2,7 @@
 
 import type { Listed } from "../../transport/identity/listing.ts";
 import { authorityDir, CA_FLAG, isoDate } from "../authority.ts";
-import type { Command } from "../command.ts";
+import { type Command, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { describeRights } from "../rights.ts";
 import { formatTable, type TableColumn } from "../text-table.ts";
@@ -30,10 +30,7 @@ export const command: Command = {
     "Needs no passphrase. What issuers have signed is not known to the authority; " +
     "`grapevine ca inspect` shows it in the file of `grapevine identity export --all`.",
   positionals: [],
-  flags: [
-    CA_FLAG,
-    { name: "all", kind: "switch", summary: "include those that have expired or were renewed" },
-  ],
+  flags: [CA_FLAG, switchFlag("all", "include those that have expired or were renewed")],
   examples: ["grapevine ca list", "grapevine ca list --ca ./ca --all --json"],
   async run(call) {
     const { listSigned } = await import("../../transport/identity/listing.ts");

@@ -11,7 +11,7 @@ import {
   warn,
 } from "../authority.ts";
 import { catchUpWith } from "../catch-up.ts";
-import { type Command, usageError } from "../command.ts";
+import { type Command, repeatedFlag, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile } from "../output-file.ts";
 import { knownPassphrase } from "../passphrase.ts";
@@ -35,12 +35,7 @@ export const command: Command = {
   positionals: [{ name: "FILE", required: false, complete: "file" }],
   flags: [
     CA_FLAG,
-    {
-      name: "name",
-      kind: "many",
-      placeholder: "NAME",
-      summary: "also renew a host that FILE lacks; may be repeated",
-    },
+    repeatedFlag("name", "NAME", "also renew a host that FILE lacks; may be repeated"),
     ttlFlag("validity period; by default, each certificate's own"),
     outputFlag("file to write, for `grapevine identity install`"),
   ],

@@ -2,7 +2,14 @@
 import { resolve } from "node:path";
 import { authorityDir, CA_FLAG } from "../authority.ts";
 import { catchUpWith } from "../catch-up.ts";
-import { type Call, type Command, usageError } from "../command.ts";
+import {
+  type Call,
+  type Command,
+  pathFlag,
+  switchFlag,
+  usageError,
+  valueFlag,
+} from "../command.ts";
 import { print } from "../output.ts";
 import { knownPassphrase } from "../passphrase.ts";
 
@@ -15,25 +22,18 @@ export const command: Command = {
   positionals: [],
   flags: [
     CA_FLAG,
-    { name: "name", kind: "one", placeholder: "NAME", summary: "revoke all certificates of NAME" },
-    {
-      name: "serial",
-      kind: "one",
-      placeholder: "SERIAL",
-      summary: "revoke a single certificate, issuer or invite, as `ca list` shows it",
-    },
-    {
-      name: "with-hosts",
-      kind: "switch",
-      summary: "for an invite: also revoke the hosts that have enrolled with it",
-    },
-    {
-      name: "from",
-      kind: "one",
-      placeholder: "FILE",
-      summary: "after a restore: first record this export of the mesh, or this invite",
-      complete: "file",
-    },
+    valueFlag("name", "NAME", "revoke all certificates of NAME"),
+    valueFlag(
+      "serial",
+      "SERIAL",
+      "revoke a single certificate, issuer or invite, as `ca list` shows it",
+    ),
+    switchFlag("with-hosts", "for an invite: also revoke the hosts that have enrolled with it"),
+    pathFlag(
+      "from",
+      "FILE",
+      "after a restore: first record this export of the mesh, or this invite",
+    ),
   ],
   examples: ["grapevine ca revoke --ca ./ca --name web-17", "grapevine ca revoke --from fleet.crt"],
   async run(call) {

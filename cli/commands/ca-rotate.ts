@@ -1,6 +1,6 @@
 /** `grapevine ca rotate`: replaces the root of an authority. */
 import { authorityDir, CA_FLAG } from "../authority.ts";
-import type { Command } from "../command.ts";
+import { type Command, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { knownPassphrase } from "../passphrase.ts";
 
@@ -12,7 +12,7 @@ export const command: Command = {
     "until `grapevine status` counts no member under the old root; --finish then signs the list " +
     "that drops it. This is no remedy for a stolen root, whose thief can sign lists as well.",
   positionals: [],
-  flags: [CA_FLAG, { name: "finish", kind: "switch", summary: "drop the old root" }],
+  flags: [CA_FLAG, switchFlag("finish", "drop the old root")],
   examples: ["grapevine ca rotate", "grapevine ca rotate --finish"],
   async run(call) {
     const { beginRotation, finishRotation } = await import("../../transport/identity/rotation.ts");

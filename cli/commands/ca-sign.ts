@@ -15,7 +15,7 @@ import {
   ttlFlag,
   warn,
 } from "../authority.ts";
-import { type Call, type Command, usageError } from "../command.ts";
+import { type Call, type Command, usageError, valueFlag } from "../command.ts";
 import { formatAge } from "../format.ts";
 import { print } from "../output.ts";
 import { outputFile } from "../output-file.ts";
@@ -35,12 +35,7 @@ export const command: Command = {
   positionals: [{ name: "REQUEST", required: true, complete: "file" }],
   flags: [
     CA_FLAG,
-    {
-      name: "name",
-      kind: "one",
-      placeholder: "NAME",
-      summary: "name of the agent; by default, the requested one",
-    },
+    valueFlag("name", "NAME", "name of the agent; by default, the requested one"),
     ...GRANT_FLAGS,
     ttlFlag("validity period: 90d by default, 7d with --policies"),
     {

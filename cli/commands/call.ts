@@ -3,7 +3,7 @@ import { readDuration } from "../../agent/config/values.ts";
 import { type ActorDefinition, withOptions } from "../../core/actors/definition.ts";
 import { RemoteError } from "../../core/actors/remote-error.ts";
 import { GrapevineError } from "../../core/errors.ts";
-import { type Command, usageError } from "../command.ts";
+import { type Command, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { plainValue } from "../plain-value.ts";
 import { reading } from "../registration-flags.ts";
@@ -24,20 +24,8 @@ export const command: Command = {
     { name: "JSON-ARGS", required: false, many: true },
   ],
   flags: [
-    {
-      name: "namespace",
-      kind: "one",
-      placeholder: "NAMESPACE",
-      summary: "namespace of the actor type",
-      fallback: "default",
-    },
-    {
-      name: "timeout",
-      kind: "one",
-      placeholder: "DURATION",
-      summary: "time limit for the call",
-      fallback: "5s",
-    },
+    valueFlag("namespace", "NAMESPACE", "namespace of the actor type", { fallback: "default" }),
+    valueFlag("timeout", "DURATION", "time limit for the call", { fallback: "5s" }),
   ],
   examples: [
     "grapevine call counter/user-42 add 2",

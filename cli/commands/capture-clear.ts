@@ -1,6 +1,6 @@
 /** `grapevine capture clear`: removes the rules that a stopped agent has left behind. */
 import { plural } from "../../observe/format.ts";
-import type { Command } from "../command.ts";
+import { type Command, repeatedFlag } from "../command.ts";
 import { print } from "../output.ts";
 
 const USUAL_FOLDERS = ["/run/netns", "/run/docker/netns"];
@@ -14,14 +14,12 @@ export const command: Command = {
     "running agent uses are kept, and the exit code is then 1.",
   positionals: [],
   flags: [
-    {
-      name: "netns-dir",
-      kind: "many",
-      placeholder: "DIR",
-      summary: "where network namespaces are mounted, besides those of processes; may be repeated",
-      fallback: USUAL_FOLDERS.join(", "),
-      complete: "file",
-    },
+    repeatedFlag(
+      "netns-dir",
+      "DIR",
+      "where network namespaces are mounted, besides those of processes; may be repeated",
+      { fallback: USUAL_FOLDERS.join(", "), complete: "file" },
+    ),
   ],
   examples: ["grapevine capture clear"],
   async run(call) {

@@ -5,7 +5,7 @@ import { arch, cpus, platform, release, totalmem } from "node:os";
 import { gzipSync } from "node:zlib";
 import type { PathOf } from "../../agent/api/contract.ts";
 import { VERSION } from "../../agent/version.ts";
-import type { Call, Command } from "../command.ts";
+import { type Call, type Command, pathFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { Redaction } from "../redact.ts";
@@ -34,16 +34,7 @@ export const command: Command = {
     "file. IP addresses are replaced by names, and paths, keys and secrets in requests are left " +
     "out; names of nodes and services remain. Review it before you publish it: zcat FILE.",
   positionals: [],
-  flags: [
-    {
-      name: "out",
-      kind: "one",
-      placeholder: "FILE",
-      summary: "file to write",
-      example: "grapevine-debug.json.gz",
-      complete: "file",
-    },
-  ],
+  flags: [pathFlag("out", "FILE", "file to write", { example: "grapevine-debug.json.gz" })],
   examples: ["grapevine debug bundle", "grapevine debug bundle --out /tmp/mesh.json.gz"],
   async run(call) {
     const stamp = new Date().toISOString().slice(0, 19).replaceAll(":", "");

@@ -4,7 +4,7 @@ import type { AgentClient } from "../../agent/api/agent-client.ts";
 import { parseAddressBlock } from "../../core/dns/address-block.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { isUnspecified, parseHostPort } from "../../transport/addresses.ts";
-import { type Call, type Command, usageError } from "../command.ts";
+import { type Call, type Command, switchFlag, usageError, valueFlag } from "../command.ts";
 import {
   detectResolver,
   planSetup,
@@ -26,19 +26,14 @@ export const command: Command = {
     "services by name.",
   positionals: [],
   flags: [
-    {
-      name: "print",
-      kind: "switch",
-      summary: "print the steps as a shell script instead of running them",
-    },
-    { name: "undo", kind: "switch", summary: "undo an earlier setup" },
-    {
-      name: "resolver",
-      kind: "one",
-      placeholder: RESOLVERS.join("|"),
-      summary: "configure this resolver instead of the detected one",
-      complete: RESOLVERS,
-    },
+    switchFlag("print", "print the steps as a shell script instead of running them"),
+    switchFlag("undo", "undo an earlier setup"),
+    valueFlag(
+      "resolver",
+      RESOLVERS.join("|"),
+      "configure this resolver instead of the detected one",
+      { complete: RESOLVERS },
+    ),
   ],
   examples: ["grapevine dns setup --print", "sudo grapevine dns setup"],
   run,

@@ -1,4 +1,4 @@
-import { type Command, usageError } from "../command.ts";
+import { type Command, usageError, valueFlag } from "../command.ts";
 import { explainRecord } from "../explanation.ts";
 import { print } from "../output.ts";
 import { explainSupposed, SUPPOSED_FLAGS } from "../supposed-request.ts";
@@ -14,15 +14,7 @@ export const command: Command = {
     "a list with --last. With --host, no request is sent: the command shows how the routes in " +
     "force would handle it.",
   positionals: [{ name: "REQUEST-ID", required: false }],
-  flags: [
-    {
-      name: "last",
-      kind: "one",
-      placeholder: "N",
-      summary: "explain the last N requests, newest last",
-    },
-    ...SUPPOSED_FLAGS,
-  ],
+  flags: [valueFlag("last", "N", "explain the last N requests, newest last"), ...SUPPOSED_FLAGS],
   examples: [
     "grapevine explain 4bf92f3577b34da6",
     "grapevine explain --last 1",

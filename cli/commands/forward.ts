@@ -5,7 +5,7 @@ import { readHostPort } from "../../agent/config/values.ts";
 import { serviceKey } from "../../core/names.ts";
 import { closest } from "../../core/schema/closest.ts";
 import { formatHostPort } from "../../transport/addresses.ts";
-import { type Call, type Command, usageError } from "../command.ts";
+import { type Call, type Command, switchFlag, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { reading } from "../registration-flags.ts";
 import { readServiceName } from "../service-names.ts";
@@ -21,7 +21,7 @@ export const command: Command = {
     { name: "NAME", required: false, complete: "services" },
     { name: "HOST:PORT", required: false },
   ],
-  flags: [{ name: "remove", kind: "switch", summary: "remove the forward" }],
+  flags: [switchFlag("remove", "remove the forward")],
   examples: [
     "grapevine forward shop/db 127.0.0.1:5432",
     "grapevine forward shop/db 127.0.0.1:5432 --remove",

@@ -1,7 +1,7 @@
 /** `grapevine identity export`: writes the certificates that are in use, for their renewal. */
 
 import { outputFlag } from "../authority.ts";
-import type { Command } from "../command.ts";
+import { type Command, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile } from "../output-file.ts";
 
@@ -12,7 +12,7 @@ export const command: Command = {
     "The file is for `grapevine ca renew` and `grapevine ca inspect`. It contains no private key.",
   positionals: [],
   flags: [
-    { name: "all", kind: "switch", summary: "all members, including those that are away" },
+    switchFlag("all", "all members, including those that are away"),
     outputFlag("file to write"),
   ],
   examples: ["grapevine identity export --all -o fleet.crt"],

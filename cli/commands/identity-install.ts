@@ -4,7 +4,7 @@ import type { InstalledRow } from "../../agent/identity/administration.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { CertificateFile } from "../../transport/identity/certificate-file.ts";
 import { isoDate, warn } from "../authority.ts";
-import type { Call, Command } from "../command.ts";
+import { type Call, type Command, switchFlag } from "../command.ts";
 import { type FoundHost, findHost, HOST_FLAGS } from "../host-identity.ts";
 import { print } from "../output.ts";
 import { formatTable, type TableColumn } from "../text-table.ts";
@@ -28,11 +28,10 @@ export const command: Command = {
   positionals: [{ name: "FILE", required: true, complete: "file" }],
   flags: [
     ...HOST_FLAGS,
-    {
-      name: "replace-roots",
-      kind: "switch",
-      summary: "trust only the roots in FILE, after a theft; the agent must be stopped",
-    },
+    switchFlag(
+      "replace-roots",
+      "trust only the roots in FILE, after a theft; the agent must be stopped",
+    ),
   ],
   examples: ["grapevine identity install web-17.crt", "grapevine identity install ./ca/roots.json"],
   async run(call) {

@@ -1,7 +1,7 @@
 /** `grapevine identity request`: asks for a certificate, for a key that stays on this host. */
 import { readLabel } from "../../agent/config/values.ts";
 import { outputFlag } from "../authority.ts";
-import { type Call, type Command, usageError } from "../command.ts";
+import { type Call, type Command, usageError, valueFlag } from "../command.ts";
 import { type FoundHost, findHost, HOST_FLAGS } from "../host-identity.ts";
 import { print } from "../output.ts";
 import { outputFile } from "../output-file.ts";
@@ -15,12 +15,7 @@ export const command: Command = {
     "request, which is not secret, to `grapevine ca sign`.",
   positionals: [],
   flags: [
-    {
-      name: "name",
-      kind: "one",
-      placeholder: "NAME",
-      summary: "name to propose; by default, that of the running agent",
-    },
+    valueFlag("name", "NAME", "name to propose; by default, that of the running agent"),
     outputFlag("file to write"),
     ...HOST_FLAGS,
   ],

@@ -10,7 +10,7 @@ import {
 } from "../../agent/kubernetes/port-survey.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { warn } from "../authority.ts";
-import { type Command, usageError } from "../command.ts";
+import { type Command, switchFlag, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { formatTable, type TableColumn } from "../text-table.ts";
 
@@ -31,9 +31,7 @@ export const command: Command = {
     "an upgrade will close. It does not see policies that were applied with `grapevine policy apply`, " +
     "or ports on which a pod listens without declaring them; these count as `others`.",
   positionals: [],
-  flags: [
-    { name: "unlisted", kind: "switch", summary: "show only refused ports that no Service lists" },
-  ],
+  flags: [switchFlag("unlisted", "show only refused ports that no Service lists")],
   examples: ["grapevine kubernetes ports --unlisted < objects.json"],
   async run(call) {
     const isUnlisted = (row: PortRow) => row.plaintext === "refused" && row.services.length === 0;

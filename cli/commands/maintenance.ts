@@ -3,7 +3,7 @@
  */
 import type { MaintenanceEnd } from "../../agent/api/contract.ts";
 import { instanceName, listNames } from "../../observe/format.ts";
-import { type Call, type Command, usageError } from "../command.ts";
+import { type Call, type Command, usageError, valueFlag } from "../command.ts";
 import { INSTANCE_FLAG, onlyInstance } from "../only-instance.ts";
 import { print } from "../output.ts";
 import { warn } from "../policy-files.ts";
@@ -27,10 +27,7 @@ export const command: Command = {
     { name: "on|off", required: true, complete: ["on", "off"] },
     { name: "[NAMESPACE/]NAME", required: false, complete: "services" },
   ],
-  flags: [
-    INSTANCE_FLAG,
-    { name: "reason", kind: "one", placeholder: "TEXT", summary: "reason shown to operators" },
-  ],
+  flags: [INSTANCE_FLAG, valueFlag("reason", "TEXT", "reason shown to operators")],
   examples: [
     'grapevine maintenance on --reason "new kernel"',
     "grapevine maintenance on web --instance a-8080",

@@ -1,7 +1,7 @@
 /** `grapevine members`: lists the members of the mesh, as this agent sees them. */
 import type { MemberShape } from "../../agent/api/shapes.ts";
 import { shortId } from "../../core/names.ts";
-import type { Command } from "../command.ts";
+import { type Command, switchFlag } from "../command.ts";
 import { formatAge, stateCell } from "../format.ts";
 import { print } from "../output.ts";
 import { formatTable } from "../text-table.ts";
@@ -18,7 +18,7 @@ export const command: Command = {
     "have been gone for as long and were replaced under their name. The table shows the end of " +
     "each id; --json has all members, with their full ids.",
   positionals: [],
-  flags: [{ name: "all", kind: "switch", summary: "include members that left long ago" }],
+  flags: [switchFlag("all", "include members that left long ago")],
   examples: ["grapevine members", "grapevine members --json"],
   async run(call) {
     const all = await call.agent().get("/v1/members");

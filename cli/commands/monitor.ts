@@ -1,7 +1,7 @@
 /** `grapevine monitor`: follows the agent's log at any level. */
 import { SETTINGS } from "../../agent/config/settings.ts";
 import { readableLine } from "../../agent/telemetry/log-line.ts";
-import type { Command } from "../command.ts";
+import { type Command, valueFlag } from "../command.ts";
 import { reading } from "../registration-flags.ts";
 
 export const command: Command = {
@@ -12,14 +12,10 @@ export const command: Command = {
     "line is one entry. Ends on Ctrl-C or when the agent stops.",
   positionals: [],
   flags: [
-    {
-      name: "level",
-      kind: "one",
-      placeholder: "LEVEL",
-      summary: SETTINGS.logLevel.summary,
+    valueFlag("level", "LEVEL", SETTINGS.logLevel.summary, {
       fallback: "info",
       complete: SETTINGS.logLevel.format.words,
-    },
+    }),
   ],
   examples: ["grapevine monitor --level debug"],
   async run({ terminal, json, values, agent }) {

@@ -1,7 +1,14 @@
 /** `grapevine policy check`: validates policy files without an agent. */
 import type { ReplayedRequest } from "../../agent/policies/preview.ts";
 import type { PolicyObject } from "../../core/policy.ts";
-import { type Call, type Command, usageError } from "../command.ts";
+import {
+  type Call,
+  type Command,
+  pathFlag,
+  switchFlag,
+  usageError,
+  valueFlag,
+} from "../command.ts";
 import { print } from "../output.ts";
 import { FILE_FLAGS, readPolicyFiles, warn } from "../policy-files.ts";
 import { formatTable } from "../text-table.ts";
@@ -22,20 +29,9 @@ export const command: Command = {
   positionals: [],
   flags: [
     ...FILE_FLAGS,
-    { name: "replay", kind: "switch", summary: "compare with the agent's recent requests" },
-    {
-      name: "require",
-      kind: "one",
-      placeholder: "FILE",
-      summary: "file of requirements to check",
-      complete: "file",
-    },
-    {
-      name: "namespace",
-      kind: "one",
-      placeholder: "NAMESPACE",
-      summary: "namespace of objects that do not specify one",
-    },
+    switchFlag("replay", "compare with the agent's recent requests"),
+    pathFlag("require", "FILE", "file of requirements to check"),
+    valueFlag("namespace", "NAMESPACE", "namespace of objects that do not specify one"),
   ],
   examples: [
     "grapevine policy check -f routes.yaml",

@@ -1,7 +1,7 @@
 /** `grapevine policy get`: lists the policies in force, with their status. */
 
 import type { PolicyShape } from "../../agent/api/contract.ts";
-import { type Command, usageError } from "../command.ts";
+import { type Command, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { readKind } from "../policy-kinds.ts";
 import { type Cell, formatTable, printable } from "../text-table.ts";
@@ -20,20 +20,8 @@ export const command: Command = {
     "was revoked stays in force, and is marked until someone else applies it.",
   positionals: [{ name: "KIND[/NAME]", required: false }],
   flags: [
-    {
-      name: "namespace",
-      kind: "one",
-      placeholder: "NAMESPACE",
-      summary: "list only this namespace",
-    },
-    {
-      name: "output",
-      short: "o",
-      kind: "one",
-      placeholder: "FORMAT",
-      summary: "yaml or json",
-      complete: ["yaml", "json"],
-    },
+    valueFlag("namespace", "NAMESPACE", "list only this namespace"),
+    valueFlag("output", "FORMAT", "yaml or json", { short: "o", complete: ["yaml", "json"] }),
   ],
   examples: ["grapevine policy get", "grapevine policy get httproute/orders -o yaml"],
   async run(call) {

@@ -1,5 +1,5 @@
 /** `grapevine policy history`: lists the versions of a policy. */
-import type { Call, Command } from "../command.ts";
+import { type Call, type Command, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { differencesOf, formatDifferences } from "../policy-differences.ts";
 import { warn } from "../policy-files.ts";
@@ -17,10 +17,7 @@ export const command: Command = {
     "Shows the last 20 versions, also of a deleted object. The agent asks others for those " +
     "that it has not seen. Earlier versions of a Secret are not kept.",
   positionals: [{ name: "KIND/NAME", required: true }],
-  flags: [
-    NAMESPACE_FLAG,
-    { name: "revision", kind: "one", placeholder: "N", summary: "show what this revision changed" },
-  ],
+  flags: [NAMESPACE_FLAG, valueFlag("revision", "N", "show what this revision changed")],
   examples: [
     "grapevine policy history httproute/orders --namespace shop",
     "grapevine policy history httproute/orders --namespace shop --revision 2",

@@ -1,6 +1,6 @@
 /** `grapevine policy rollback`: applies an earlier version of a policy again. */
 import { GrapevineError } from "../../core/errors.ts";
-import type { Command } from "../command.ts";
+import { type Command, valueFlag } from "../command.ts";
 import { changePolicies, POLICY_FLAGS } from "../policies.ts";
 import { differencesOf, formatDifferences } from "../policy-differences.ts";
 import { fetchHistory, findVersion, type NamedHistory } from "../policy-history.ts";
@@ -13,12 +13,11 @@ export const command: Command = {
     "first. It also brings back a deleted object.",
   positionals: [{ name: "KIND/NAME", required: true }],
   flags: [
-    {
-      name: "to",
-      kind: "one",
-      placeholder: "N",
-      summary: "revision or hash from `policy history`; by default, the previous version",
-    },
+    valueFlag(
+      "to",
+      "N",
+      "revision or hash from `policy history`; by default, the previous version",
+    ),
     ...POLICY_FLAGS,
   ],
   examples: [

@@ -2,7 +2,14 @@
 import { writeFileSync } from "node:fs";
 import { extname } from "node:path";
 import type { Report } from "../../agent/audit/report.ts";
-import { type Call, type Command, usageError } from "../command.ts";
+import {
+  type Call,
+  type Command,
+  pathFlag,
+  repeatedFlag,
+  usageError,
+  valueFlag,
+} from "../command.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { warn } from "../policy-files.ts";
 import { formatCsv } from "../report/csv.ts";
@@ -21,36 +28,15 @@ export const command: Command = {
     "signers of policies. It is based on daily totals, which every agent keeps for 90 days.",
   positionals: [],
   flags: [
-    {
-      name: "output",
-      short: "o",
-      kind: "one",
-      placeholder: "FILE",
-      summary: "file to write; standard output by default",
-      complete: "file",
-    },
-    {
-      name: "format",
-      kind: "one",
-      placeholder: FORMATS.join("|"),
-      summary: "by default as the file's name says, or else html",
+    pathFlag("output", "FILE", "file to write; standard output by default", { short: "o" }),
+    valueFlag("format", FORMATS.join("|"), "by default as the file's name says, or else html", {
       complete: FORMATS,
-    },
-    { name: "namespace", kind: "one", placeholder: "NAMESPACE", summary: "only this namespace" },
-    {
-      name: "days",
-      kind: "one",
-      placeholder: "N",
-      summary: "days to cover, including today",
-      fallback: "90",
-    },
-    {
-      name: "section",
-      kind: "many",
-      placeholder: "NAME",
-      summary: `only this table: ${SECTION_NAMES.join(", ")}`,
+    }),
+    valueFlag("namespace", "NAMESPACE", "only this namespace"),
+    valueFlag("days", "N", "days to cover, including today", { fallback: "90" }),
+    repeatedFlag("section", "NAME", `only this table: ${SECTION_NAMES.join(", ")}`, {
       complete: SECTION_NAMES,
-    },
+    }),
   ],
   examples: [
     "grapevine report -o report.html",

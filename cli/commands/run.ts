@@ -10,7 +10,7 @@ import { basename } from "node:path";
 import type { AgentClient } from "../../agent/api/agent-client.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { ServiceName } from "../../core/names.ts";
-import { type Call, type Command, usageError } from "../command.ts";
+import { type Call, type Command, switchFlag, usageError, valueFlag } from "../command.ts";
 import { Lease } from "../lease.ts";
 import { meshHosts } from "../mesh-hosts.ts";
 import { print } from "../output.ts";
@@ -47,17 +47,12 @@ export const command: Command = {
   program: true,
   flags: [
     ...REGISTRATION_FLAGS,
-    {
-      name: "as",
-      kind: "one",
-      placeholder: "WORKLOAD",
-      summary: "workload identity of the program when it calls services: [NAMESPACE/]NAME",
-    },
-    {
-      name: "relay",
-      kind: "switch",
-      summary: "add the workload's password for a program that sends none to its proxy",
-    },
+    valueFlag(
+      "as",
+      "WORKLOAD",
+      "workload identity of the program when it calls services: [NAMESPACE/]NAME",
+    ),
+    switchFlag("relay", "add the workload's password for a program that sends none to its proxy"),
   ],
   examples: [
     "grapevine run web --port 8080 -- node server.js",

@@ -9,7 +9,7 @@ import { capture, replay } from "../../rehearsal/capture/capture.ts";
 import { durationMs } from "../../rehearsal/files/amounts.ts";
 import { readMeshText } from "../../rehearsal/files/mesh-file.ts";
 import { Mesh } from "../../rehearsal/mesh.ts";
-import { type Command, usageError } from "../command.ts";
+import { type Command, pathFlag, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { warn } from "../policy-files.ts";
@@ -40,21 +40,8 @@ export const command: Command = {
     "that has never fired, is marked as a guess.",
   positionals: [],
   flags: [
-    {
-      name: "output",
-      short: "o",
-      kind: "one",
-      placeholder: "FILE",
-      summary: "where to write it (default: standard output)",
-      complete: "file",
-    },
-    {
-      name: "last",
-      kind: "one",
-      placeholder: "DURATION",
-      summary: "how far to look back at most",
-      fallback: LAST,
-    },
+    pathFlag("output", "FILE", "where to write it (default: standard output)", { short: "o" }),
+    valueFlag("last", "DURATION", "how far to look back at most", { fallback: LAST }),
   ],
   examples: ["grapevine sim capture -o mesh.yaml", "grapevine sim capture --last 30s"],
   async run(call) {

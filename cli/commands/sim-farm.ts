@@ -4,8 +4,7 @@ import { pairs } from "../../lab/describe.ts";
 import { type FarmSummary, runFarm } from "../../lab/farm/farm.ts";
 import type { FarmResult } from "../../lab/farm/worker.ts";
 import { PROFILES, type ProfileChoice } from "../../sim/plans/profiles.ts";
-import type { Command } from "../command.ts";
-import { usageError } from "../command.ts";
+import { type Command, pathFlag, switchFlag, usageError, valueFlag } from "../command.ts";
 import { outputFolder } from "../output-file.ts";
 import { readNumber } from "../plan-flags.ts";
 
@@ -24,39 +23,15 @@ export const command: Command = {
     "over all profiles leave a fault, a rare branch or an invariant uncovered.",
   positionals: [],
   flags: [
-    {
-      name: "seeds",
-      kind: "one",
-      placeholder: "N",
-      fallback: String(SEEDS_DEFAULT),
-      summary: "number of runs",
-    },
-    {
-      name: "profile",
-      kind: "one",
-      placeholder: "P",
-      complete: PROFILES,
-      summary: "run only this profile",
-    },
-    { name: "first", kind: "one", placeholder: "S", summary: "first seed", fallback: "1" },
-    { name: "nodes", kind: "one", placeholder: "N", summary: "nodes per run" },
-    { name: "minutes", kind: "one", placeholder: "M", summary: "virtual minutes per run" },
-    {
-      name: "limit",
-      kind: "one",
-      placeholder: "MINUTES",
-      summary: "start no new run after this much real time",
-    },
-    { name: "workers", kind: "one", placeholder: "N", summary: "CPUs to use" },
-    { name: "until-failure", kind: "switch", summary: "stop at the first violation" },
-    {
-      name: "out",
-      kind: "one",
-      placeholder: "DIR",
-      fallback: "sim-failures",
-      summary: "directory for failing plans",
-      complete: "file",
-    },
+    valueFlag("seeds", "N", "number of runs", { fallback: String(SEEDS_DEFAULT) }),
+    valueFlag("profile", "P", "run only this profile", { complete: PROFILES }),
+    valueFlag("first", "S", "first seed", { fallback: "1" }),
+    valueFlag("nodes", "N", "nodes per run"),
+    valueFlag("minutes", "M", "virtual minutes per run"),
+    valueFlag("limit", "MINUTES", "start no new run after this much real time"),
+    valueFlag("workers", "N", "CPUs to use"),
+    switchFlag("until-failure", "stop at the first violation"),
+    pathFlag("out", "DIR", "directory for failing plans", { fallback: "sim-failures" }),
   ],
   examples: ["grapevine sim farm --seeds 200", "grapevine sim farm --profile partition --limit 5"],
   async run({ terminal, json, values }) {

@@ -5,7 +5,7 @@ import { outlineJson } from "../../agent/config/json-stream.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { assemblePage } from "../../lab/replay/replay-page.ts";
 import { replayData } from "../../sim/replay.ts";
-import type { Command } from "../command.ts";
+import { type Command, pathFlag } from "../command.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { readSimFile } from "../plan-flags.ts";
 
@@ -17,17 +17,7 @@ export const command: Command = {
     "nodes, links and faults, each node's view of the others, the owner of each key, and " +
     "messages as a Lamport diagram.",
   positionals: [{ name: "TRACE", required: true, complete: "file" }],
-  flags: [
-    {
-      name: "out",
-      short: "o",
-      kind: "one",
-      placeholder: "FILE.html",
-      required: true,
-      summary: "file to write",
-      complete: "file",
-    },
-  ],
+  flags: [pathFlag("out", "FILE.html", "file to write", { short: "o", required: true })],
   examples: ["grapevine sim run --seed 7 --trace t && grapevine sim replay t -o t.html"],
   async run({ terminal, json, positionals, values }) {
     const source = positionals[0] as string;

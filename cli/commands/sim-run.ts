@@ -5,7 +5,7 @@ import { runPlanInSlices } from "../../lab/run-plan.ts";
 import type { Plan } from "../../sim/plans/plan.ts";
 import type { Simulation } from "../../sim/simulation.ts";
 import type { TraceEvent } from "../../sim/trace.ts";
-import type { Command } from "../command.ts";
+import { type Command, pathFlag, switchFlag } from "../command.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { choosePlan, PLAN_FLAGS } from "../plan-flags.ts";
 import type { Terminal } from "../terminal.ts";
@@ -27,18 +27,8 @@ export const command: Command = {
   positionals: [{ name: "PLAN", required: false, complete: "file" }],
   flags: [
     ...PLAN_FLAGS,
-    {
-      name: "trace",
-      kind: "one",
-      placeholder: "FILE",
-      complete: "file",
-      summary: "write every event as a line of JSON",
-    },
-    {
-      name: "real",
-      kind: "switch",
-      summary: "repeat the run with real agents on this host, and compare",
-    },
+    pathFlag("trace", "FILE", "write every event as a line of JSON"),
+    switchFlag("real", "repeat the run with real agents on this host, and compare"),
   ],
   examples: [
     "grapevine sim run --seed 7",

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { describeShrunk, shrinkPlan } from "../../lab/farm/shrink-plan.ts";
 import type { Plan } from "../../sim/plans/plan.ts";
-import type { Command } from "../command.ts";
+import { type Command, pathFlag, valueFlag } from "../command.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { readPlan } from "../plan-flags.ts";
 
@@ -15,20 +15,8 @@ export const command: Command = {
     "a description of it in Markdown.",
   positionals: [{ name: "PLAN", required: true, complete: "file" }],
   flags: [
-    {
-      name: "invariant",
-      kind: "one",
-      placeholder: "NAME",
-      summary: "invariant to keep violated, if there are several",
-    },
-    {
-      name: "out",
-      short: "o",
-      kind: "one",
-      placeholder: "FILE",
-      complete: "file",
-      summary: "file to write (default: PLAN with .min.json)",
-    },
+    valueFlag("invariant", "NAME", "invariant to keep violated, if there are several"),
+    pathFlag("out", "FILE", "file to write (default: PLAN with .min.json)", { short: "o" }),
   ],
   examples: [
     "grapevine sim shrink sim-failures/s-m5.json",

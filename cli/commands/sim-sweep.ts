@@ -2,7 +2,7 @@
 import { formatDuration, listNames } from "../../observe/format.ts";
 import { describeRange, percent } from "../../rehearsal/report/words.ts";
 import { type Sweep, type SweepRow, sweep } from "../../rehearsal/sweep.ts";
-import type { Command } from "../command.ts";
+import { type Command, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { warn } from "../policy-files.ts";
 import * as input from "../rehearsal/input.ts";
@@ -24,7 +24,7 @@ export const command: Command = {
   flags: [
     input.FOR_FLAG,
     ...input.REHEARSAL_FLAGS,
-    { name: "full", kind: "switch", summary: "run every failure without shortcuts" },
+    switchFlag("full", "run every failure without shortcuts"),
   ],
   examples: ["grapevine sim sweep mesh.yaml", "grapevine sim sweep mesh.yaml --full --json"],
   async run(call) {

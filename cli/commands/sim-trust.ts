@@ -1,6 +1,6 @@
 /** `grapevine sim trust`: simulates enrolment, renewal and root rotation under faults. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Command } from "../command.ts";
+import { type Command, switchFlag, valueFlag } from "../command.ts";
 import { formatPairs } from "../format.ts";
 import { print } from "../output.ts";
 import { readNumber } from "../plan-flags.ts";
@@ -16,15 +16,9 @@ export const command: Command = {
     "steps, repeats them and restores backups. A seed always gives the same run. Exits with 1 if a run violates an invariant.",
   positionals: [],
   flags: [
-    {
-      name: "seeds",
-      kind: "one",
-      placeholder: "N",
-      fallback: String(SEEDS_DEFAULT),
-      summary: "number of runs",
-    },
-    { name: "first", kind: "one", placeholder: "S", summary: "first seed", fallback: "1" },
-    { name: "until-failure", kind: "switch", summary: "stop at the first violation" },
+    valueFlag("seeds", "N", "number of runs", { fallback: String(SEEDS_DEFAULT) }),
+    valueFlag("first", "S", "first seed", { fallback: "1" }),
+    switchFlag("until-failure", "stop at the first violation"),
   ],
   examples: ["grapevine sim trust --seeds 100", "grapevine sim trust --first 17 --seeds 1"],
   async run(call) {

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { inputError } from "../../rehearsal/files/mesh-file.ts";
 import { firstOrders, rehearse } from "../../rehearsal/rehearse.ts";
 import { isDashboardBuilt, renderPage } from "../../rehearsal/report/page.ts";
-import type { Call, Command } from "../command.ts";
+import { type Call, type Command, pathFlag, repeatedFlag, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { warn } from "../policy-files.ts";
@@ -20,26 +20,11 @@ export const command: Command = {
     `end in "at 10s" and "for 5s". --policy and --place show before and after. ${EXIT_CODES_HELP}`,
   positionals: [input.MESH_ARGUMENT, { name: "FAULT", required: false, many: true }],
   flags: [
-    {
-      name: "expect",
-      kind: "many",
-      placeholder: "PHRASE",
-      summary: 'what must hold, such as "errors < 1%" or "web p99 < 1s"',
-    },
+    repeatedFlag("expect", "PHRASE", 'what must hold, such as "errors < 1%" or "web p99 < 1s"'),
     input.FOR_FLAG,
     ...input.REHEARSAL_FLAGS,
-    {
-      name: "html",
-      kind: "one",
-      placeholder: "FILE",
-      summary: "write a page with charts and the dashboard",
-      complete: "file",
-    },
-    {
-      name: "real",
-      kind: "switch",
-      summary: "repeat the first run with real agents and stand-ins on this host",
-    },
+    pathFlag("html", "FILE", "write a page with charts and the dashboard"),
+    switchFlag("real", "repeat the first run with real agents and stand-ins on this host"),
   ],
   examples: [
     'grapevine sim try mesh.yaml "power east" --html report.html',

@@ -1,6 +1,6 @@
 /** `grapevine status`: shows whether the mesh is healthy, and the state of the agent. */
 import type { NodeStatus } from "../../agent/api/status.ts";
-import { type Command, usageError } from "../command.ts";
+import { type Command, usageError, valueFlag } from "../command.ts";
 import { formatAge } from "../format.ts";
 import { print, warnOfUnheard } from "../output.ts";
 import { columns, printable } from "../text-table.ts";
@@ -24,13 +24,9 @@ export const command: Command = {
     "that level or above: through a finding, or through the errors that clients see.",
   positionals: [],
   flags: [
-    {
-      name: "fail-on",
-      kind: "one",
-      placeholder: "LEVEL",
-      summary: `exit with 1 on findings of this level: ${LEVELS.join(", ")}`,
+    valueFlag("fail-on", "LEVEL", `exit with 1 on findings of this level: ${LEVELS.join(", ")}`, {
       complete: LEVELS,
-    },
+    }),
   ],
   examples: ["grapevine status", "grapevine status --fail-on critical", "grapevine status --json"],
   async run(call) {

@@ -1,6 +1,6 @@
 /** `grapevine store list`: lists the actors that have saved state. */
 import type { ActorRow } from "../../core/actors/store/contract.ts";
-import { type Command, usageError } from "../command.ts";
+import { type Command, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import {
   LIMIT_FLAG,
@@ -21,7 +21,7 @@ export const command: Command = {
     STORE_FLAG,
     NAMESPACE_FLAG,
     LIMIT_FLAG,
-    { name: "after", kind: "one", placeholder: "KEY", summary: "continue after this key of TYPE" },
+    valueFlag("after", "KEY", "continue after this key of TYPE"),
   ],
   examples: ["grapevine store list", "grapevine store list cart --after ada --limit 1000"],
   async run(call) {

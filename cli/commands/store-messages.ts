@@ -1,5 +1,5 @@
 /** `grapevine store messages`: lists the messages and reminders that have not run yet. */
-import type { Command } from "../command.ts";
+import { type Command, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import {
   LIMIT_FLAG,
@@ -22,7 +22,7 @@ export const command: Command = {
     STORE_FLAG,
     NAMESPACE_FLAG,
     LIMIT_FLAG,
-    { name: "parked", kind: "switch", summary: "show only parked messages" },
+    switchFlag("parked", "show only parked messages"),
   ],
   examples: ["grapevine store messages --parked", "grapevine store messages cart/ada --json"],
   async run(call) {

@@ -1,6 +1,6 @@
 /** `grapevine store retry`: runs failed messages again. */
 import { GrapevineError } from "../../core/errors.ts";
-import { type Command, usageError } from "../command.ts";
+import { type Command, switchFlag, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { STORE_FLAG, storeOf, wholeNumber } from "../store.ts";
 
@@ -9,7 +9,7 @@ export const command: Command = {
   summary: "run failed messages again",
   details: "Makes a message that has failed due at once, and gives it 30 new tries.",
   positionals: [{ name: "ID", required: false }],
-  flags: [STORE_FLAG, { name: "parked", kind: "switch", summary: "retry all parked messages" }],
+  flags: [STORE_FLAG, switchFlag("parked", "retry all parked messages")],
   examples: ["grapevine store retry 4711", "grapevine store retry --parked"],
   async run(call) {
     const [text] = call.positionals;

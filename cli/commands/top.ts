@@ -1,4 +1,4 @@
-import type { Command } from "../command.ts";
+import { type Command, switchFlag } from "../command.ts";
 import { print, warnOfUnheard } from "../output.ts";
 import { SORTS, topScreen } from "../top-screen.ts";
 
@@ -20,7 +20,7 @@ export const command: Command = {
     "order, q or Ctrl-C to quit. Prints once if the output is not a terminal, or with --once or " +
     "--json.",
   positionals: [],
-  flags: [{ name: "once", kind: "switch", summary: "print once and exit" }],
+  flags: [switchFlag("once", "print once and exit")],
   examples: ["grapevine top", "grapevine top --once --json"],
   async run(call) {
     const { terminal, values, json } = call;

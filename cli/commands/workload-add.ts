@@ -1,7 +1,7 @@
 /** `grapevine workload add`: creates credentials for the programs of a workload. */
 import { chownSync } from "node:fs";
 import { GrapevineError } from "../../core/errors.ts";
-import { type Command, usageError } from "../command.ts";
+import { type Command, pathFlag, switchFlag, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { httpsVariables, proxyVariables } from "../proxy-variables.ts";
@@ -19,26 +19,17 @@ export const command: Command = {
     "the called services then see the workload instead of the host.",
   positionals: [{ name: "[NAMESPACE/]NAME", required: true, complete: "services" }],
   flags: [
-    {
-      name: "output",
-      short: "o",
-      kind: "one",
-      placeholder: "FILE",
-      summary:
-        "file to write (mode 0600) instead of standard output, for EnvironmentFile= of systemd",
-      complete: "file",
-    },
-    {
-      name: "uid",
-      kind: "one",
-      placeholder: "UID",
-      summary: "make this user the owner of the file; requires root",
-    },
-    {
-      name: "https-proxy",
-      kind: "switch",
-      summary: "also set https_proxy, which grpc-go needs; --egress then applies to HTTPS",
-    },
+    pathFlag(
+      "output",
+      "FILE",
+      "file to write (mode 0600) instead of standard output, for EnvironmentFile= of systemd",
+      { short: "o" },
+    ),
+    valueFlag("uid", "UID", "make this user the owner of the file; requires root"),
+    switchFlag(
+      "https-proxy",
+      "also set https_proxy, which grpc-go needs; --egress then applies to HTTPS",
+    ),
   ],
   examples: [
     "grapevine workload add shop/orders",

@@ -14,7 +14,7 @@ import {
 import { Mesh } from "../../rehearsal/mesh.ts";
 import { readPlacement, withPlacements } from "../../rehearsal/placement.ts";
 import { Runner } from "../../rehearsal/runner.ts";
-import { type Call, type Flag, FlagReader } from "../command.ts";
+import { type Call, type Flag, FlagReader, repeatedFlag, valueFlag } from "../command.ts";
 import { readNumber } from "../plan-flags.ts";
 import { readPolicyFiles, readText, warn } from "../policy-files.ts";
 
@@ -24,26 +24,16 @@ const PROGRESS_MS = 2_000;
 
 export const MESH_ARGUMENT = { name: "MESH", required: true, complete: "file" } as const;
 
-export const FOR_FLAG: Flag = {
-  name: "for",
-  kind: "one",
-  placeholder: "DURATION",
-  summary: "how long faults last",
+export const FOR_FLAG: Flag = valueFlag("for", "DURATION", "how long faults last", {
   fallback: "30s",
-};
+});
 
 export const REHEARSAL_FLAGS: readonly Flag[] = [
-  {
-    name: "policy",
-    kind: "many",
-    placeholder: "FILE|DIR",
-    summary: "apply these policies",
-    complete: "file",
-  },
-  { name: "place", kind: "many", placeholder: "SERVICE@HOST", summary: "add an instance" },
-  { name: "seeds", kind: "one", placeholder: "N", summary: "runs of each kind" },
-  { name: "seed", kind: "one", placeholder: "S", summary: "the first seed", fallback: "1" },
-  { name: "workers", kind: "one", placeholder: "N", summary: "threads (default: all cores)" },
+  repeatedFlag("policy", "FILE|DIR", "apply these policies", { complete: "file" }),
+  repeatedFlag("place", "SERVICE@HOST", "add an instance"),
+  valueFlag("seeds", "N", "runs of each kind"),
+  valueFlag("seed", "S", "the first seed", { fallback: "1" }),
+  valueFlag("workers", "N", "threads (default: all cores)"),
 ];
 
 export interface Subject {
