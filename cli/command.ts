@@ -48,6 +48,15 @@ export interface Command {
   run(call: Call): Promise<number>;
 }
 
+type Inputs = "positionals" | "flags";
+
+/** A command takes no arguments and only the common flags, unless it says otherwise. */
+export function defineCommand(
+  command: Omit<Command, Inputs> & Partial<Pick<Command, Inputs>>,
+): Command {
+  return { positionals: [], flags: [], ...command };
+}
+
 /** One parsed invocation of a command. */
 export interface Call {
   readonly terminal: Terminal;

@@ -5,14 +5,14 @@ import type { PolicyObject } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { fieldsAt, valueAt } from "../../policies/documents/fields.ts";
 import { isPort } from "../../transport/capture/rules.ts";
-import { type Command, usageError, valueFlag } from "../command.ts";
+import { defineCommand, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { FILE_FLAGS, readPolicyFiles, warn } from "../policy-files.ts";
 import { readServiceName } from "../service-names.ts";
 
 const CALLER = /^(?:node:[a-z0-9-]{1,63}|[a-z0-9-]{1,63}\/[a-z0-9-]{1,63})$/;
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["access", "check"],
   summary: "check whether a call would be admitted, and by which rule",
   details:
@@ -81,4 +81,4 @@ export const command: Command = {
     });
     return isAdmitted ? 0 : 1;
   },
-};
+});

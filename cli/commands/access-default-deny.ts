@@ -1,8 +1,8 @@
 /** `grapevine access default-deny`: closes a namespace to all callers that no policy admits. */
-import { type Command, switchFlag } from "../command.ts";
+import { defineCommand, switchFlag } from "../command.ts";
 import { changePolicies, POLICY_FLAGS } from "../policies.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["access", "default-deny"],
   summary: "refuse calls to a namespace that no policy admits",
   details:
@@ -25,4 +25,4 @@ export const command: Command = {
     };
     return changePolicies(call, [policy], false);
   },
-};
+});

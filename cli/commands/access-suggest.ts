@@ -2,14 +2,14 @@
 
 import type { CallerList } from "../../agent/observe/caller-search.ts";
 import { listNames } from "../../observe/format.ts";
-import type { Call, Command } from "../command.ts";
+import { type Call, defineCommand } from "../command.ts";
 import { print, warnOfUnheard } from "../output.ts";
 import { warn } from "../policy-files.ts";
 
 const REPORT_TIMEOUT_MS = 120_000;
 const NAMED_MAX = 10;
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["access", "suggest"],
   summary: "write AccessPolicy objects for the callers of a namespace",
   details:
@@ -18,7 +18,6 @@ export const command: Command = {
     "default-deny NAMESPACE --dry-run`. Review the result before you apply it: it admits every " +
     "caller seen, except those that were refused.",
   positionals: [{ name: "NAMESPACE", required: true }],
-  flags: [],
   examples: ["grapevine access suggest shop > access.yaml"],
   async run(call) {
     const [namespace = ""] = call.positionals;
@@ -35,7 +34,7 @@ export const command: Command = {
     }
     return print(call, policies, () => policies.map((policy) => stringify(policy)).join("---\n"));
   },
-};
+});
 
 /** Agents forget their callers when they restart, but the daily totals remain. */
 async function warnOfGaps(

@@ -9,7 +9,7 @@ import { SETTING_KEYS, SETTINGS, variableOf } from "../../agent/config/settings.
 import type { Preflight } from "../../agent/daemon/preflight.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { parentLink } from "../../transport/capture/parent-link.ts";
-import { type Call, type Command, type Flag, pathFlag, switchFlag } from "../command.ts";
+import { type Call, defineCommand, type Flag, pathFlag, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { printable } from "../text-table.ts";
 
@@ -42,7 +42,7 @@ const FLAGS: readonly Flag[] = [
   }),
 ];
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["agent"],
   summary: "run an agent on this host",
   details:
@@ -53,7 +53,6 @@ export const command: Command = {
     "seed refuses this agent. It prints one line per problem and exits with 1 if there is " +
     "any; a seed that cannot be reached is only a warning. It changes nothing and is safe " +
     "while the agent runs.",
-  positionals: [],
   flags: FLAGS,
   examples: [
     "grapevine agent --dev",
@@ -61,7 +60,7 @@ export const command: Command = {
     "grapevine agent --config /etc/grapevine/agent.yaml --check",
   ],
   run,
-};
+});
 
 async function run(call: Call): Promise<number> {
   if (call.values.has("check")) return await check(call);

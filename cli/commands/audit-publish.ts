@@ -1,15 +1,13 @@
 import { listNames } from "../../observe/format.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print, warnOfUnheard } from "../output.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["audit", "publish"],
   summary: "sign the end of the audit log, and have other agents keep it",
   details:
     "Agents do this every hour. Afterwards, `audit verify` finds any change to the entries so " +
     "far. Exits with 1 if no other agent has stored the head.",
-  positionals: [],
-  flags: [],
   examples: ["grapevine audit publish"],
   async run(call) {
     const published = await call.agent().request("POST", "/v1/audit/heads", {
@@ -24,4 +22,4 @@ export const command: Command = {
     print(call, published, () => `the head at entry ${seq} is kept by ${keepers}\n`);
     return witnesses.length > 0 ? 0 : 1;
   },
-};
+});

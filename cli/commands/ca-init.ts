@@ -1,10 +1,10 @@
 /** `grapevine ca init`: creates the offline certificate authority of a trust domain. */
 import { argumentOrAuthorityDir, CA_FLAG } from "../authority.ts";
-import { type Command, valueFlag } from "../command.ts";
+import { defineCommand, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { newPassphrase } from "../passphrase.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["ca", "init"],
   summary: "create the certificate authority of a new trust domain",
   details:
@@ -47,4 +47,4 @@ export const command: Command = {
         "or, so that the key stays on its host, there: grapevine identity request --name NAME -o NAME.req\n",
     );
   },
-};
+});

@@ -4,7 +4,7 @@ import type { Invite } from "../../core/trust/invite.ts";
 import type { IssuerCertificate } from "../../core/trust/issuer.ts";
 import type { Inspection } from "../../transport/identity/inspect.ts";
 import { argumentOrAuthorityDir, CA_FLAG, isoDate } from "../authority.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 import { describeRights, rightsRows } from "../rights.ts";
 import { columns, formatTable, printable, type TableColumn } from "../text-table.ts";
@@ -25,7 +25,7 @@ const COLUMNS: readonly TableColumn<Certificate | IssuerCertificate>[] = [
   },
 ];
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["ca", "inspect"],
   summary: "show the contents of an identity, certificates, an invite or an authority",
   details: "Without FILE, it shows the authority.",
@@ -52,7 +52,7 @@ export const command: Command = {
     }
     return print(call, shape(inspection), () => `${columns(rows(inspection), 140)}\n`);
   },
-};
+});
 
 type Single = Exclude<Inspection, { kind: "certificates" }>;
 

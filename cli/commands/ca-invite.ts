@@ -12,7 +12,7 @@ import {
   readTtl,
   ttlFlag,
 } from "../authority.ts";
-import { type Command, repeatedFlag, switchFlag, usageError, valueFlag } from "../command.ts";
+import { defineCommand, repeatedFlag, switchFlag, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { knownPassphrase } from "../passphrase.ts";
@@ -20,14 +20,13 @@ import { reading } from "../registration-flags.ts";
 import { rightsRows } from "../rights.ts";
 import { columns } from "../text-table.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["ca", "invite"],
   summary: "create an invite, with which a new host joins unattended",
   details:
     "The invite is all that a host needs: `grapevine agent --invite FILE`, or its text in " +
     "GRAPEVINE_INVITE. It is a secret, like a password. It admits one host, or with --reusable any " +
     "number until it expires or is revoked. An issuer must be running; see `grapevine ca sign --issuer`.",
-  positionals: [],
   flags: [
     CA_FLAG,
     valueFlag("name", "NAME", "name of the host, or a pattern with *", {
@@ -102,4 +101,4 @@ export const command: Command = {
         `${columns(rows, 140)}\nnext, on the new host: grapevine agent --invite ${output}\n`,
     );
   },
-};
+});

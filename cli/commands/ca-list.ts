@@ -2,7 +2,7 @@
 
 import type { Listed } from "../../transport/identity/listing.ts";
 import { authorityDir, CA_FLAG, isoDate } from "../authority.ts";
-import { type Command, switchFlag } from "../command.ts";
+import { defineCommand, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { describeRights } from "../rights.ts";
 import { formatTable, type TableColumn } from "../text-table.ts";
@@ -23,13 +23,12 @@ const COLUMNS: readonly TableColumn<Listed>[] = [
   },
 ];
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["ca", "list"],
   summary: "list the certificates, issuers and invites that an authority has signed",
   details:
     "Needs no passphrase. What issuers have signed is not known to the authority; " +
     "`grapevine ca inspect` shows it in the file of `grapevine identity export --all`.",
-  positionals: [],
   flags: [CA_FLAG, switchFlag("all", "include those that have expired or were renewed")],
   examples: ["grapevine ca list", "grapevine ca list --ca ./ca --all --json"],
   async run(call) {
@@ -46,4 +45,4 @@ export const command: Command = {
     }));
     return print(call, shown, () => formatTable(rows, COLUMNS, call.terminal.style));
   },
-};
+});

@@ -11,7 +11,7 @@ import {
   warn,
 } from "../authority.ts";
 import { catchUpWith } from "../catch-up.ts";
-import { type Command, repeatedFlag, usageError } from "../command.ts";
+import { defineCommand, repeatedFlag, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile } from "../output-file.ts";
 import { knownPassphrase } from "../passphrase.ts";
@@ -25,7 +25,7 @@ const COLUMNS: readonly TableColumn<RenewalRow>[] = [
   { title: "WHY", cell: ({ why }) => why },
 ];
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["ca", "renew"],
   summary: "renew the certificates of many hosts, without their keys",
   details:
@@ -85,4 +85,4 @@ export const command: Command = {
     );
     return isEmpty ? 1 : 0;
   },
-};
+});

@@ -4,7 +4,7 @@ import { authorityDir, CA_FLAG } from "../authority.ts";
 import { catchUpWith } from "../catch-up.ts";
 import {
   type Call,
-  type Command,
+  defineCommand,
   pathFlag,
   switchFlag,
   usageError,
@@ -13,13 +13,12 @@ import {
 import { print } from "../output.ts";
 import { knownPassphrase } from "../passphrase.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["ca", "revoke"],
   summary: "revoke the certificates of a stolen or retired identity",
   details:
     "Adds them to the signed list in the authority's directory. The revocation takes effect once " +
     "you pass the list to any agent with `grapevine revoke`.",
-  positionals: [],
   flags: [
     CA_FLAG,
     valueFlag("name", "NAME", "revoke all certificates of NAME"),
@@ -62,7 +61,7 @@ export const command: Command = {
     }
     return print(call, result, () => lines.join("") + nextStep(path));
   },
-};
+});
 
 async function learnFrom(
   call: Call,

@@ -1,17 +1,16 @@
 /** `grapevine ca rotate`: replaces the root of an authority. */
 import { authorityDir, CA_FLAG } from "../authority.ts";
-import { type Command, switchFlag } from "../command.ts";
+import { defineCommand, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { knownPassphrase } from "../passphrase.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["ca", "rotate"],
   summary: "replace the root key of an authority, while the mesh runs",
   details:
     "Creates a new root, and a list of both roots that the old one signs. Renew the fleet, and wait " +
     "until `grapevine status` counts no member under the old root; --finish then signs the list " +
     "that drops it. This is no remedy for a stolen root, whose thief can sign lists as well.",
-  positionals: [],
   flags: [CA_FLAG, switchFlag("finish", "drop the old root")],
   examples: ["grapevine ca rotate", "grapevine ca rotate --finish"],
   async run(call) {
@@ -42,4 +41,4 @@ export const command: Command = {
         ];
     return print(call, { ...rotation, revocations }, () => `${lines.join("\n")}\n`);
   },
-};
+});

@@ -15,7 +15,7 @@ import {
   ttlFlag,
   warn,
 } from "../authority.ts";
-import { type Call, type Command, usageError, valueFlag } from "../command.ts";
+import { type Call, defineCommand, usageError, valueFlag } from "../command.ts";
 import { formatAge } from "../format.ts";
 import { print } from "../output.ts";
 import { outputFile } from "../output-file.ts";
@@ -25,7 +25,7 @@ import { columns } from "../text-table.ts";
 
 const ISSUED_TTL_MS = 86_400_000;
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["ca", "sign"],
   summary: "sign the request of a host, whose key stays there",
   details:
@@ -90,7 +90,7 @@ export const command: Command = {
         `next, on its host: grapevine identity install ${values.one("output")}\n`,
     );
   },
-};
+});
 
 function readLimits(call: Call, own: ReturnType<typeof readGrant>): IssuerLimits | undefined {
   const listed = (flag: string) => patternsOf(call.values.one(flag));

@@ -1,18 +1,17 @@
 /** `grapevine capture clear`: removes the rules that a stopped agent has left behind. */
 import { plural } from "../../observe/format.ts";
-import { type Command, repeatedFlag } from "../command.ts";
+import { defineCommand, repeatedFlag } from "../command.ts";
 import { print } from "../output.ts";
 
 const USUAL_FOLDERS = ["/run/netns", "/run/docker/netns"];
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["capture", "clear"],
   summary: "remove the rules that a stopped agent has left in containers, pods and on this host",
   details:
     "While an agent is stopped, the calls that it used to capture wait for it. After this command " +
     "they bypass the mesh, and guarded ports are open. It needs root and no agent. Rules that a " +
     "running agent uses are kept, and the exit code is then 1.",
-  positionals: [],
   flags: [
     repeatedFlag(
       "netns-dir",
@@ -38,4 +37,4 @@ export const command: Command = {
     });
     return kept.length === 0 ? 0 : 1;
   },
-};
+});

@@ -1,6 +1,6 @@
 /** `grapevine capture list`: lists the containers or pods whose calls are captured. */
 import type { CaptureReport, NamespaceState } from "../../agent/capture/wanted.ts";
-import type { Call, Command } from "../command.ts";
+import { type Call, defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 import { formatTable, printable, type TableColumn } from "../text-table.ts";
 
@@ -11,20 +11,18 @@ const COLUMNS: readonly TableColumn<NamespaceState>[] = [
   { title: "PROBLEM", cell: ({ problem }) => problem },
 ];
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["capture", "list"],
   summary: "list the containers or pods whose calls this agent captures",
   details:
     "The calls of one that is `waiting` are held until its problem is solved. Those of one that has " +
     "`failed` bypass the mesh. One that is `excluded` has opted out, and is only guarded.",
-  positionals: [],
-  flags: [],
   examples: ["grapevine capture list", "grapevine capture list --json"],
   async run(call) {
     const report = await call.agent().get("/v1/capture");
     return print(call, report, () => describe(report, call));
   },
-};
+});
 
 function describe({ source, problem, namespaces }: CaptureReport, { terminal }: Call): string {
   if (source === "off") return "this agent captures nothing; start it with --capture\n";

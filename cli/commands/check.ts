@@ -4,7 +4,7 @@ import type { MemberShape } from "../../agent/api/shapes.ts";
 import type { Nodes } from "../../observe/contract.ts";
 import { formatDuration, plural } from "../../observe/format.ts";
 import { checkCapture } from "../capture-check.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { type Dialed, dial } from "../dial.ts";
 import { checkHost, type HostCheck } from "../host-checks.ts";
 import { print, warnOfUnheard } from "../output.ts";
@@ -23,14 +23,12 @@ interface PeerCheck {
   readonly fix: string;
 }
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["check"],
   summary: "find out why the mesh does not work on this host",
   details:
     "Checks the agent's listeners, clock, certificate, file descriptors and name resolution, and " +
     "connects to both ports of every other node. Exits with 1 if there is a problem.",
-  positionals: [],
-  flags: [],
   examples: ["grapevine check", "grapevine check --json"],
   async run(call) {
     const agent = call.agent();
@@ -52,7 +50,7 @@ export const command: Command = {
     print(call, { host, peers }, () => formatChecks(host, peers, terminal));
     return host.every(({ ok }) => ok) && peers.every(({ fix }) => fix === "") ? 0 : 1;
   },
-};
+});
 
 async function checkPeer(
   member: MemberShape,

@@ -1,13 +1,12 @@
 /** `grapevine completion`: prints a shell completion script. */
-import { type Command, usageError } from "../command.ts";
+import { defineCommand, usageError } from "../command.ts";
 import { completionScript, isShell, SHELLS } from "../completion.ts";
 import { print } from "../output.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["completion"],
   summary: "print a completion script for a shell",
   positionals: [{ name: SHELLS.join("|"), required: true, complete: SHELLS }],
-  flags: [],
   examples: [
     'eval "$(grapevine completion bash)"',
     "grapevine completion fish > ~/.config/fish/completions/grapevine.fish",
@@ -18,4 +17,4 @@ export const command: Command = {
     const script = completionScript(shell);
     return print(call, { shell, script }, () => script);
   },
-};
+});

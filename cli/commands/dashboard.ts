@@ -1,17 +1,15 @@
 /** `grapevine dashboard`: prints a link that opens the dashboard with all its views. */
 import { GrapevineError } from "../../core/errors.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["dashboard"],
   summary: "print a link to the dashboard",
   details:
     "Anyone who can reach the agent's admin address can open the dashboard. Individual requests " +
     "are shown only in a browser that has opened this link, which works once and expires after a " +
     "minute.",
-  positionals: [],
-  flags: [],
   examples: ["grapevine dashboard"],
   async run(call) {
     const { address, link } = await call.agent().request("POST", "/v1/dashboard/link");
@@ -24,4 +22,4 @@ export const command: Command = {
     print(call, { address, link }, () => `${link}\n`);
     return 0;
   },
-};
+});

@@ -1,11 +1,11 @@
 /** `grapevine deregister`: removes an instance registered with this agent. */
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { INSTANCE_FLAG, onlyInstance } from "../only-instance.ts";
 import { print } from "../output.ts";
 import { readInstanceId } from "../registration-flags.ts";
 import { readServiceName, servicePath, shortName } from "../service-names.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["deregister"],
   summary: "remove the registration of an instance",
   details: "Without --instance, the service must have exactly one instance on this agent.",
@@ -20,4 +20,4 @@ export const command: Command = {
     const gone = await agent.request("DELETE", `${servicePath(service)}/${id}`);
     return print(call, gone, () => `deregistered ${shortName(service)}/${id}\n`);
   },
-};
+});

@@ -4,7 +4,7 @@ import type { AgentClient } from "../../agent/api/agent-client.ts";
 import { parseAddressBlock } from "../../core/dns/address-block.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { isUnspecified, parseHostPort } from "../../transport/addresses.ts";
-import { type Call, type Command, switchFlag, usageError, valueFlag } from "../command.ts";
+import { type Call, defineCommand, switchFlag, usageError, valueFlag } from "../command.ts";
 import {
   detectResolver,
   planSetup,
@@ -17,14 +17,13 @@ import {
 import { carryOut, shellScript, THIS_HOST } from "../dns/steps.ts";
 import { print } from "../output.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["dns", "setup"],
   summary: "make this host resolve .mesh names",
   details:
     "Detects the host's resolver, configures it to forward .mesh names to the agent, and " +
     "restarts it, which requires root. If the agent runs with --vip, programs can then reach " +
     "services by name.",
-  positionals: [],
   flags: [
     switchFlag("print", "print the steps as a shell script instead of running them"),
     switchFlag("undo", "undo an earlier setup"),
@@ -37,7 +36,7 @@ export const command: Command = {
   ],
   examples: ["grapevine dns setup --print", "sudo grapevine dns setup"],
   run,
-};
+});
 
 async function run(call: Call): Promise<number> {
   const { terminal, values, json } = call;

@@ -1,15 +1,13 @@
 /** `grapevine events`: follows the events of the mesh. */
 import type { MeshEvent } from "../../agent/telemetry/events.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { formatPairs } from "../format.ts";
 import { printable } from "../text-table.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["events"],
   summary: "follow the events of the mesh",
   details: "With --json, each line is one event. Ends on Ctrl-C or when the agent stops.",
-  positionals: [],
-  flags: [],
   examples: ["grapevine events", "grapevine events --json | jq .type"],
   async run({ terminal, json, agent }) {
     for await (const line of agent().subscribe("/v1/events", { signal: terminal.signal })) {
@@ -17,7 +15,7 @@ export const command: Command = {
     }
     return 0;
   },
-};
+});
 
 function readable(line: string): string {
   try {

@@ -1,11 +1,11 @@
-import { type Command, usageError, valueFlag } from "../command.ts";
+import { defineCommand, usageError, valueFlag } from "../command.ts";
 import { explainRecord } from "../explanation.ts";
 import { print } from "../output.ts";
 import { explainSupposed, SUPPOSED_FLAGS } from "../supposed-request.ts";
 
 const LAST_MAX = 1_000;
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["explain"],
   summary: "explain how a request was routed, and why",
   details:
@@ -45,4 +45,4 @@ export const command: Command = {
         .join("\n");
     });
   },
-};
+});

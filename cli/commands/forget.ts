@@ -1,16 +1,15 @@
 import { shortId } from "../../core/names.ts";
 import { warn } from "../authority.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["forget"],
   summary: "remove a dead or departed member from the mesh",
   details:
     "MEMBER is a name, an id, or the end of an id as shown by `grapevine members`. If " +
     "several members share a name, the dead or departed one is removed.",
   positionals: [{ name: "MEMBER", required: true, complete: "members" }],
-  flags: [],
   examples: ["grapevine forget b"],
   async run(call) {
     const [member = ""] = call.positionals;
@@ -24,4 +23,4 @@ export const command: Command = {
     const which = namesakes.length === 0 ? member : `${name} (${shortId(id)})`;
     return print(call, forgotten, () => `forgot ${which}\n`);
   },
-};
+});

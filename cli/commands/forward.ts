@@ -5,13 +5,13 @@ import { readHostPort } from "../../agent/config/values.ts";
 import { serviceKey } from "../../core/names.ts";
 import { closest } from "../../core/schema/closest.ts";
 import { formatHostPort } from "../../transport/addresses.ts";
-import { type Call, type Command, switchFlag, usageError } from "../command.ts";
+import { type Call, defineCommand, switchFlag, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { reading } from "../registration-flags.ts";
 import { readServiceName } from "../service-names.ts";
 import { formatTable, printable } from "../text-table.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["forward"],
   summary: "forward a local port to a service, or list the forwards",
   details:
@@ -51,7 +51,7 @@ export const command: Command = {
       return `forwarding ${answer.listen} to ${service}\n`;
     });
   },
-};
+});
 
 /** A forward may be created before its service exists, which looks the same as a typo. */
 async function warnIfUnknown({ agent, terminal }: Call, service: string): Promise<void> {

@@ -1,16 +1,15 @@
 /** `grapevine identity export`: writes the certificates that are in use, for their renewal. */
 
 import { outputFlag } from "../authority.ts";
-import { type Command, switchFlag } from "../command.ts";
+import { defineCommand, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile } from "../output-file.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["identity", "export"],
   summary: "write the certificate of this agent, or of all members, to a file",
   details:
     "The file is for `grapevine ca renew` and `grapevine ca inspect`. It contains no private key.",
-  positionals: [],
   flags: [
     switchFlag("all", "all members, including those that are away"),
     outputFlag("file to write"),
@@ -44,4 +43,4 @@ export const command: Command = {
         `next, at the authority: grapevine ca renew ${output} -o renewed.crt\n`,
     );
   },
-};
+});

@@ -10,7 +10,7 @@ import {
 } from "../../agent/kubernetes/port-survey.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { warn } from "../authority.ts";
-import { type Command, switchFlag, usageError } from "../command.ts";
+import { defineCommand, switchFlag, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { formatTable, type TableColumn } from "../text-table.ts";
 
@@ -23,14 +23,13 @@ const COLUMNS: readonly TableColumn<PortRow>[] = [
   { title: "SERVICES", cell: ({ services }) => services.join(", ") || "-" },
 ];
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["kubernetes", "ports"],
   summary: "list the ports of pods, and whether AccessPolicies close them to plaintext",
   details:
     "It reads the cluster's objects from standard input, and needs no agent, so it also tells what " +
     "an upgrade will close. It does not see policies that were applied with `grapevine policy apply`, " +
     "or ports on which a pod listens without declaring them; these count as `others`.",
-  positionals: [],
   flags: [switchFlag("unlisted", "show only refused ports that no Service lists")],
   examples: ["grapevine kubernetes ports --unlisted < objects.json"],
   async run(call) {
@@ -45,7 +44,7 @@ export const command: Command = {
       rows.length === 0 ? "no such ports\n" : formatTable(rows, COLUMNS, call.terminal.style),
     );
   },
-};
+});
 
 async function readObjects(isTerminal: boolean): Promise<Parameters<typeof surveyPorts>[0]> {
   const refuse = (why: string) => usageError(`${why}; pipe in the output of: ${SOURCE}`);

@@ -2,10 +2,10 @@
 import { isRunByHelm, removeAgents } from "../../agent/kubernetes/uninstall.ts";
 import { KubernetesApi } from "../../transport/kubernetes/api.ts";
 import { inCluster } from "../../transport/kubernetes/server.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["kubernetes", "uninstall"],
   summary: "remove the agents from a cluster; `helm uninstall` runs it",
   details:
@@ -14,7 +14,6 @@ export const command: Command = {
     "Each wait lasts two minutes at most. Calls then go through kube-proxy, in plaintext. " +
     "If GRAPEVINE_HOOK_JOB names a Job, it does nothing unless Helm has created that Job.",
   positionals: [{ name: "NAMESPACE", required: true }],
-  flags: [],
   examples: ["grapevine kubernetes uninstall grapevine-system"],
   async run(call) {
     const api = new KubernetesApi(inCluster(call.terminal.env));
@@ -36,4 +35,4 @@ export const command: Command = {
         : `the agents of ${nodes.join(", ")} have not ended, so pods there may keep their rules; restart these pods\n`,
     );
   },
-};
+});

@@ -3,7 +3,7 @@
  */
 import type { MaintenanceEnd } from "../../agent/api/contract.ts";
 import { instanceName, listNames } from "../../observe/format.ts";
-import { type Call, type Command, usageError, valueFlag } from "../command.ts";
+import { type Call, defineCommand, usageError, valueFlag } from "../command.ts";
 import { INSTANCE_FLAG, onlyInstance } from "../only-instance.ts";
 import { print } from "../output.ts";
 import { warn } from "../policy-files.ts";
@@ -14,7 +14,7 @@ import { readServiceName, shortName } from "../service-names.ts";
 const DRAIN_TIMEOUT_MS = 15 * 60_000;
 const PATH = "/v1/maintenance";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["maintenance"],
   summary: "start or end the maintenance of this host or of an instance on it",
   details:
@@ -49,7 +49,7 @@ export const command: Command = {
     const rest = inFlight === 0 ? "no requests in flight" : `${inFlight} requests still in flight`;
     return print(call, answer, () => `${what} is in maintenance; ${rest}\n`);
   },
-};
+});
 
 /** Agents of earlier releases omit the fields. */
 function showEnd(call: Call, answer: Partial<MaintenanceEnd>, what: string): number {

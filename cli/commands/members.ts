@@ -1,7 +1,7 @@
 /** `grapevine members`: lists the members of the mesh, as this agent sees them. */
 import type { MemberShape } from "../../agent/api/shapes.ts";
 import { shortId } from "../../core/names.ts";
-import { type Command, switchFlag } from "../command.ts";
+import { defineCommand, switchFlag } from "../command.ts";
 import { formatAge, stateCell } from "../format.ts";
 import { print } from "../output.ts";
 import { formatTable } from "../text-table.ts";
@@ -10,14 +10,13 @@ const WIDTH = 80;
 /** How long members that left or were replaced are listed without --all. */
 const LEFT_SHOWN_MS = 10 * 60_000;
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["members"],
   summary: "list the members of the mesh",
   details:
     "Members that left more than ten minutes ago are listed only with --all, as are those that " +
     "have been gone for as long and were replaced under their name. The table shows the end of " +
     "each id; --json has all members, with their full ids.",
-  positionals: [],
   flags: [switchFlag("all", "include members that left long ago")],
   examples: ["grapevine members", "grapevine members --json"],
   async run(call) {
@@ -47,7 +46,7 @@ export const command: Command = {
       ),
     );
   },
-};
+});
 
 /** The most urgent state first: other members refuse one without a valid certificate. */
 function stateOf(member: MemberShape): string {

@@ -1,16 +1,15 @@
 /** `grapevine monitor`: follows the agent's log at any level. */
 import { SETTINGS } from "../../agent/config/settings.ts";
 import { readableLine } from "../../agent/telemetry/log-line.ts";
-import { type Command, valueFlag } from "../command.ts";
+import { defineCommand, valueFlag } from "../command.ts";
 import { reading } from "../registration-flags.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["monitor"],
   summary: "follow the agent's log",
   details:
     "Shows new log entries, even at levels below the agent's --log-level. With --json, each " +
     "line is one entry. Ends on Ctrl-C or when the agent stops.",
-  positionals: [],
   flags: [
     valueFlag("level", "LEVEL", SETTINGS.logLevel.summary, {
       fallback: "info",
@@ -28,4 +27,4 @@ export const command: Command = {
     }
     return 0;
   },
-};
+});

@@ -1,17 +1,16 @@
 /** `grapevine policy apply`: applies policies on all agents. */
 
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { changePolicies, POLICY_FLAGS } from "../policies.ts";
 import { FILE_FLAGS, readPolicyFiles } from "../policy-files.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["policy", "apply"],
   summary: "apply routes and other policies on all agents",
   details:
     "Accepts Gateway API objects. If one is invalid, none is applied. References to " +
     "services that do not exist yet are accepted, with a warning.",
-  positionals: [],
   flags: [...FILE_FLAGS, ...POLICY_FLAGS],
   examples: ["grapevine policy apply -f routes.yaml", "grapevine policy apply -f policies/"],
   run: async (call) => changePolicies(call, (await readPolicyFiles(call)).objects, false),
-};
+});

@@ -3,7 +3,7 @@ import type { ReplayedRequest } from "../../agent/policies/preview.ts";
 import type { PolicyObject } from "../../core/policy.ts";
 import {
   type Call,
-  type Command,
+  defineCommand,
   pathFlag,
   switchFlag,
   usageError,
@@ -16,7 +16,7 @@ import { formatTable } from "../text-table.ts";
 /** A replay compares the routing of HTTP requests, and nothing else. */
 const REPLAYED_KINDS: readonly string[] = ["HTTPRoute", "GRPCRoute"];
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["policy", "check"],
   summary: "check policy files without applying them",
   details:
@@ -26,7 +26,6 @@ export const command: Command = {
     "use `grapevine access check`. --require checks your " +
     "organization's rules against the files, or without --file against the running mesh, and " +
     "exits with 1 if one is violated.",
-  positionals: [],
   flags: [
     ...FILE_FLAGS,
     switchFlag("replay", "compare with the agent's recent requests"),
@@ -53,7 +52,7 @@ export const command: Command = {
     };
     return print(call, result, () => `${count}, no mistakes\n`);
   },
-};
+});
 
 async function checkRequired(call: Call, file: string): Promise<number> {
   const { values } = call;

@@ -1,11 +1,11 @@
 /** `grapevine policy delete`: deletes policies on all agents. */
 
-import { type Command, usageError } from "../command.ts";
+import { defineCommand, usageError } from "../command.ts";
 import { changePolicies, POLICY_FLAGS } from "../policies.ts";
 import { FILE_FLAGS, readPolicyFiles } from "../policy-files.ts";
 import { readKind } from "../policy-kinds.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["policy", "delete"],
   summary: "delete policies on all agents",
   details: "Objects that do not exist count as deleted.",
@@ -26,4 +26,4 @@ export const command: Command = {
     const { kind, apiVersion } = readKind(named.slice(0, slash));
     return changePolicies(call, [{ apiVersion, kind, metadata: { name } }], true);
   },
-};
+});

@@ -1,4 +1,4 @@
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 import { type Difference, differencesOf, formatDifferences } from "../policy-differences.ts";
 import { FILE_FLAGS, readPolicyFiles } from "../policy-files.ts";
@@ -19,13 +19,12 @@ const WORDS = {
   unknown: "exists; its content is encrypted and cannot be compared",
 } as const;
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["policy", "diff"],
   summary: "show what applying policy files would change",
   details:
     "Compares field by field with the versions in force. Exits with 1 if an object would be " +
     "created or changed. The content of a Secret is neither compared nor shown.",
-  positionals: [],
   flags: [...FILE_FLAGS, NAMESPACE_FLAG],
   examples: ["grapevine policy diff -f routes.yaml"],
   async run(call) {
@@ -56,4 +55,4 @@ export const command: Command = {
     print(call, compared, () => compared.map(describe).join("") || "no differences\n");
     return compared.some(({ change }) => change === "created" || change === "changed") ? 1 : 0;
   },
-};
+});

@@ -1,5 +1,5 @@
 /** `grapevine policy history`: lists the versions of a policy. */
-import { type Call, type Command, valueFlag } from "../command.ts";
+import { type Call, defineCommand, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { differencesOf, formatDifferences } from "../policy-differences.ts";
 import { warn } from "../policy-files.ts";
@@ -10,7 +10,7 @@ type Version = NamedHistory["versions"][number];
 
 const WIDTH = 120;
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["policy", "history"],
   summary: "list the versions of a policy, with who signed each and when",
   details:
@@ -42,7 +42,7 @@ export const command: Command = {
       formatTable(versions, columns, call.terminal.style, WIDTH),
     );
   },
-};
+});
 
 function signerCell({ signer, signerRevoked }: Version): Cell {
   return signerRevoked ? { text: `${signer} (revoked)`, style: "red" } : { text: signer };

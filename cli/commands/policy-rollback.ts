@@ -1,11 +1,11 @@
 /** `grapevine policy rollback`: applies an earlier version of a policy again. */
 import { GrapevineError } from "../../core/errors.ts";
-import { type Command, valueFlag } from "../command.ts";
+import { defineCommand, valueFlag } from "../command.ts";
 import { changePolicies, POLICY_FLAGS } from "../policies.ts";
 import { differencesOf, formatDifferences } from "../policy-differences.ts";
 import { fetchHistory, findVersion, type NamedHistory } from "../policy-history.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["policy", "rollback"],
   summary: "return a policy to an earlier version on all agents",
   details:
@@ -41,7 +41,7 @@ export const command: Command = {
     );
     return code;
   },
-};
+});
 
 function previousOf({ versions, title }: NamedHistory): NamedHistory["versions"][number] {
   const replaces = versions[0]?.replaces ?? null;

@@ -1,12 +1,12 @@
 /** `grapevine register`: registers an instance that runs on this host. */
 import type { LocalInstanceShape } from "../../agent/api/shapes.ts";
 import { DEFAULT_NAMESPACE } from "../../core/names.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 import { REGISTRATION_FLAGS, readInstanceId, readRegistrationBody } from "../registration-flags.ts";
 import { readServiceName, servicePath, shortName } from "../service-names.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["register"],
   summary: "register an instance of a service",
   details:
@@ -33,7 +33,7 @@ export const command: Command = {
       return `${place}, reachable as ${dial}${obstacle(instance)}\n`;
     });
   },
-};
+});
 
 /** Why the instance receives no requests yet. */
 function obstacle({ health, check }: LocalInstanceShape): string {

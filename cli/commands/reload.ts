@@ -1,12 +1,10 @@
 /** `grapevine reload`: reloads the agent's configuration. */
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["reload"],
   summary: "reload the agent's configuration",
-  positionals: [],
-  flags: [],
   examples: ["grapevine reload"],
   async run(call) {
     const reloaded = await call.agent().request("POST", "/v1/reload");
@@ -17,4 +15,4 @@ export const command: Command = {
       return `${effect}${later}\n`;
     });
   },
-};
+});

@@ -4,7 +4,7 @@ import { extname } from "node:path";
 import type { Report } from "../../agent/audit/report.ts";
 import {
   type Call,
-  type Command,
+  defineCommand,
   pathFlag,
   repeatedFlag,
   usageError,
@@ -20,13 +20,12 @@ const FORMATS = ["html", "json", "csv"];
 /** Agents that do not answer take a second each, sixteen at a time. */
 const TIMEOUT_MS = 120_000;
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["report"],
   summary: "write a report for an auditor: who may call what, and who did",
   details:
     "Also lists unused permissions, unprotected services, regions, egress, certificates and the " +
     "signers of policies. It is based on daily totals, which every agent keeps for 90 days.",
-  positionals: [],
   flags: [
     pathFlag("output", "FILE", "file to write; standard output by default", { short: "o" }),
     valueFlag("format", FORMATS.join("|"), "by default as the file's name says, or else html", {
@@ -72,7 +71,7 @@ export const command: Command = {
     }
     return 0;
   },
-};
+});
 
 function formatOf({ values, json }: Call): string {
   const given = values.one("format") ?? (json ? "json" : undefined);

@@ -3,12 +3,12 @@ import { resolve } from "node:path";
 import type { RevocationEffect } from "../../agent/identity/revocation-effects.ts";
 import { listNames, plural } from "../../observe/format.ts";
 import { warn } from "../authority.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 
 const NAMED_MAX = 20;
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["revoke"],
   summary: "enforce a list of revoked certificates on all agents",
   details:
@@ -17,7 +17,6 @@ export const command: Command = {
     "reconnect. A list only adds to the revocations in force. The command names the members that " +
     "it affects, and warns if there are none.",
   positionals: [{ name: "FILE", required: true, complete: "file" }],
-  flags: [],
   examples: ["grapevine revoke ./ca/revocations.json"],
   async run(call) {
     const [file = ""] = call.positionals;
@@ -34,7 +33,7 @@ export const command: Command = {
     warn(call, warningsOf(result));
     return print(call, result, () => describe(result));
   },
-};
+});
 
 /** Agents of earlier releases tell only `isNew`. */
 type Answer = Pick<RevocationEffect, "isNew"> & Partial<RevocationEffect>;

@@ -1,17 +1,16 @@
 /** `grapevine services`: lists services, or the instances of one. */
 import type { InstanceShape, ServiceShape } from "../../agent/api/shapes.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { formatAge, formatPairs, stateCell } from "../format.ts";
 import { print } from "../output.ts";
 import { readServiceName, servicePath, shortName } from "../service-names.ts";
 import type { Terminal } from "../terminal.ts";
 import { formatTable } from "../text-table.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["services"],
   summary: "list services, or the instances of one",
   positionals: [{ name: "NAME", required: false, complete: "services" }],
-  flags: [],
   examples: ["grapevine services", "grapevine services shop/web --json"],
   async run(call) {
     const [name] = call.positionals;
@@ -24,7 +23,7 @@ export const command: Command = {
     const service = await call.agent().get(path);
     return print(call, [service], () => instances(service, style));
   },
-};
+});
 
 function list(services: readonly ServiceShape[], style: Terminal["style"]): string {
   if (services.length === 0) {

@@ -9,7 +9,7 @@ import { capture, replay } from "../../rehearsal/capture/capture.ts";
 import { durationMs } from "../../rehearsal/files/amounts.ts";
 import { readMeshText } from "../../rehearsal/files/mesh-file.ts";
 import { Mesh } from "../../rehearsal/mesh.ts";
-import { type Command, pathFlag, usageError, valueFlag } from "../command.ts";
+import { defineCommand, pathFlag, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { warn } from "../policy-files.ts";
@@ -31,14 +31,13 @@ function changedRoutes({ profiles }: MeshProfile, policies: readonly PolicyObjec
   });
 }
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["sim", "capture"],
   summary: "describe the running mesh in a file for `sim try`",
   details:
     "Each agent sums up the requests that it remembers; paths and header values stay on its host, " +
     "and those in policies are replaced by pseudonyms. What traffic cannot show, such as a timeout " +
     "that has never fired, is marked as a guess.",
-  positionals: [],
   flags: [
     pathFlag("output", "FILE", "where to write it (default: standard output)", { short: "o" }),
     valueFlag("last", "DURATION", "how far to look back at most", { fallback: LAST }),
@@ -73,4 +72,4 @@ export const command: Command = {
     const result = { mesh: file.spec, policies: file.policies, guesses, warnings };
     return print(call, result, () => (name === undefined ? "" : summary));
   },
-};
+});

@@ -2,13 +2,13 @@ import { plural } from "../../observe/format.ts";
 import { readScenarioText } from "../../rehearsal/files/scenario-file.ts";
 import { firstOrders, type Rehearsal, rehearse } from "../../rehearsal/rehearse.ts";
 import { worstOf } from "../../rehearsal/summary.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 import { warn } from "../policy-files.ts";
 import * as input from "../rehearsal/input.ts";
 import { EXIT_CODES, EXIT_CODES_HELP, formatRehearsal, toJson } from "../rehearsal/output.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["sim", "check"],
   summary: "check that your mesh withstands a file of scenarios",
   details:
@@ -45,4 +45,4 @@ export const command: Command = {
     print(call, { judgement, scenarios: rehearsals.map(toJson) }, () => summary);
     return EXIT_CODES[judgement];
   },
-};
+});

@@ -4,7 +4,7 @@ import { pairs } from "../../lab/describe.ts";
 import { type FarmSummary, runFarm } from "../../lab/farm/farm.ts";
 import type { FarmResult } from "../../lab/farm/worker.ts";
 import { PROFILES, type ProfileChoice } from "../../sim/plans/profiles.ts";
-import { type Command, pathFlag, switchFlag, usageError, valueFlag } from "../command.ts";
+import { defineCommand, pathFlag, switchFlag, usageError, valueFlag } from "../command.ts";
 import { outputFolder } from "../output-file.ts";
 import { readNumber } from "../plan-flags.ts";
 
@@ -13,7 +13,7 @@ const SEEDS_DEFAULT = 20;
 const COVERING_SEEDS = 100;
 const LIMIT_MINUTES_DEFAULT = 1_440;
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["sim", "farm"],
   summary: "run many seeds across all profiles",
   details:
@@ -21,7 +21,6 @@ export const command: Command = {
     "the smallest plan is written to --out; `grapevine sim shrink` reduces it further. " +
     `Exits with 1 if a run violates an invariant, or if at least ${COVERING_SEEDS} seeds ` +
     "over all profiles leave a fault, a rare branch or an invariant uncovered.",
-  positionals: [],
   flags: [
     valueFlag("seeds", "N", "number of runs", { fallback: String(SEEDS_DEFAULT) }),
     valueFlag("profile", "P", "run only this profile", { complete: PROFILES }),
@@ -67,7 +66,7 @@ export const command: Command = {
     const isThin = isComplete && summary.missing.length > 0;
     return summary.failures.length === 0 && !isThin ? 0 : 1;
   },
-};
+});
 
 function describeResult({ choice, report, failure }: FarmResult): string {
   const name = `${choice.profile} seed ${choice.seed}`;

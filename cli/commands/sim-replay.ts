@@ -5,11 +5,11 @@ import { outlineJson } from "../../agent/config/json-stream.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { assemblePage } from "../../lab/replay/replay-page.ts";
 import { replayData } from "../../sim/replay.ts";
-import { type Command, pathFlag } from "../command.ts";
+import { defineCommand, pathFlag } from "../command.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { readSimFile } from "../plan-flags.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["sim", "replay"],
   summary: "create an HTML page that replays a trace",
   details:
@@ -34,7 +34,7 @@ export const command: Command = {
     terminal.out(json ? `${JSON.stringify({ page: file })}\n` : `wrote ${file}\n`);
     return 0;
   },
-};
+});
 
 function readTrace(source: string, folder: string): readonly string[] {
   const lines = readSimFile("trace", source, folder).split("\n");

@@ -2,11 +2,11 @@
 import { writeFileSync } from "node:fs";
 import { describeShrunk, shrinkPlan } from "../../lab/farm/shrink-plan.ts";
 import type { Plan } from "../../sim/plans/plan.ts";
-import { type Command, pathFlag, valueFlag } from "../command.ts";
+import { defineCommand, pathFlag, valueFlag } from "../command.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { readPlan } from "../plan-flags.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["sim", "shrink"],
   summary: "reduce a failing plan to a minimal one",
   details:
@@ -46,7 +46,7 @@ export const command: Command = {
     terminal.out(json ? `${JSON.stringify(summary)}\n` : `${text}\nwrote ${file}\n`);
     return 0;
   },
-};
+});
 
 function progress({ events, nodes, virtualMs }: Plan, isFailing: boolean): string {
   const size = `${events.length} events, ${nodes} nodes, ${Math.round(virtualMs / 1_000)} s`;

@@ -2,7 +2,7 @@
 import { formatDuration, listNames } from "../../observe/format.ts";
 import { describeRange, percent } from "../../rehearsal/report/words.ts";
 import { type Sweep, type SweepRow, sweep } from "../../rehearsal/sweep.ts";
-import { type Command, switchFlag } from "../command.ts";
+import { defineCommand, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { warn } from "../policy-files.ts";
 import * as input from "../rehearsal/input.ts";
@@ -13,7 +13,7 @@ import { formatTable, type TableColumn } from "../text-table.ts";
 const SEEDS = 2;
 const ROWS_SHOWN = 20;
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["sim", "sweep"],
   summary: "rank every single failure of your mesh by its harm",
   details:
@@ -39,7 +39,7 @@ export const command: Command = {
       formatSweep(result, seeds.length, call.terminal),
     );
   },
-};
+});
 
 const COLUMNS: readonly TableColumn<SweepRow>[] = [
   { title: "FAILURE", cell: ({ failure, isScreened }) => `${failure}${isScreened ? " *" : ""}` },

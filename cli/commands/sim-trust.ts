@@ -1,20 +1,19 @@
 /** `grapevine sim trust`: simulates enrolment, renewal and root rotation under faults. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { type Command, switchFlag, valueFlag } from "../command.ts";
+import { defineCommand, switchFlag, valueFlag } from "../command.ts";
 import { formatPairs } from "../format.ts";
 import { print } from "../output.ts";
 import { readNumber } from "../plan-flags.ts";
 
 const SEEDS_DEFAULT = 20;
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["sim", "trust"],
   summary: "simulate enrolment, renewal and root rotation under faults",
   details:
     "Each seed runs two issuers, invited hosts and intruders through revocations and a root " +
     "rotation, while machines crash, disks fill up, the network divides, and the operator skips " +
     "steps, repeats them and restores backups. A seed always gives the same run. Exits with 1 if a run violates an invariant.",
-  positionals: [],
   flags: [
     valueFlag("seeds", "N", "number of runs", { fallback: String(SEEDS_DEFAULT) }),
     valueFlag("first", "S", "first seed", { fallback: "1" }),
@@ -58,4 +57,4 @@ export const command: Command = {
     );
     return failures.length === 0 ? 0 : 1;
   },
-};
+});

@@ -3,14 +3,14 @@ import { writeFileSync } from "node:fs";
 import { inputError } from "../../rehearsal/files/mesh-file.ts";
 import { firstOrders, rehearse } from "../../rehearsal/rehearse.ts";
 import { isDashboardBuilt, renderPage } from "../../rehearsal/report/page.ts";
-import { type Call, type Command, pathFlag, repeatedFlag, switchFlag } from "../command.ts";
+import { type Call, defineCommand, pathFlag, repeatedFlag, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { warn } from "../policy-files.ts";
 import * as input from "../rehearsal/input.ts";
 import { EXIT_CODES, EXIT_CODES_HELP, formatRehearsal, toJson } from "../rehearsal/output.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["sim", "try"],
   summary: "show what clients would see of a fault in your mesh",
   details:
@@ -59,7 +59,7 @@ export const command: Command = {
     }
     return EXIT_CODES[rehearsal.judgement];
   },
-};
+});
 
 function pageFile({ values, terminal }: Call): string | undefined {
   const name = values.one("html");

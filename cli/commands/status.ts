@@ -1,6 +1,6 @@
 /** `grapevine status`: shows whether the mesh is healthy, and the state of the agent. */
 import type { NodeStatus } from "../../agent/api/status.ts";
-import { type Command, usageError, valueFlag } from "../command.ts";
+import { defineCommand, usageError, valueFlag } from "../command.ts";
 import { formatAge } from "../format.ts";
 import { print, warnOfUnheard } from "../output.ts";
 import { columns, printable } from "../text-table.ts";
@@ -15,14 +15,13 @@ const RARE_STANDINGS = ["revoked", "replaced"];
 /** By severity. */
 const LEVELS = ["warning", "critical"];
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["status"],
   summary: "show whether the mesh is healthy, and the state of the agent",
   details:
     "Queries all agents, which takes a second at most. Each finding shows what is wrong, since " +
     "when (UTC), and what to do. With --fail-on, the exit code is 1 if the verdict has " +
     "that level or above: through a finding, or through the errors that clients see.",
-  positionals: [],
   flags: [
     valueFlag("fail-on", "LEVEL", `exit with 1 on findings of this level: ${LEVELS.join(", ")}`, {
       complete: LEVELS,
@@ -50,7 +49,7 @@ export const command: Command = {
       failOn !== undefined && LEVELS.indexOf(mesh?.level ?? "ok") >= LEVELS.indexOf(failOn);
     return isFailure ? 1 : 0;
   },
-};
+});
 
 function rows(status: StatusShape): string[][] {
   // An agent that has not been restarted since an upgrade may omit newer fields.

@@ -1,10 +1,10 @@
 /** `grapevine store backup`: copies a store while its hosts run. */
 import { backUpStore } from "../../transport/actor-store/copy.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 import { describeCopy, locationOf, progressOf, STORE_FLAG } from "../store.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["store", "backup"],
   summary: "copy a store to a file while it is in use",
   details:
@@ -18,4 +18,4 @@ export const command: Command = {
     const copied = await backUpStore(locationOf(call), file, progressOf(call));
     return print(call, { file, ...copied }, () => `wrote ${file} (${describeCopy(copied)})\n`);
   },
-};
+});

@@ -1,12 +1,12 @@
 /** `grapevine store erase`: removes all that a store holds for one actor. */
 import { randomInt } from "node:crypto";
 import { TABLES } from "../../transport/actor-store/columns.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 import { actorOf, NAMESPACE_FLAG, STORE_FLAG, storeOf } from "../store.ts";
 import { printable } from "../text-table.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["store", "erase"],
   summary: "remove an actor from a store",
   details:
@@ -32,4 +32,4 @@ export const command: Command = {
       found ? `erased ${name}\n` : `the store held nothing for ${name}\n`,
     );
   },
-};
+});

@@ -1,7 +1,7 @@
 /** `grapevine store get`: shows what a store holds for one actor. */
 import type { ActorRow, EntryRow } from "../../core/actors/store/contract.ts";
 import { GrapevineError } from "../../core/errors.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 import {
   actorOf,
@@ -14,7 +14,7 @@ import {
   storeOf,
 } from "../store.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["store", "get"],
   summary: "show the saved state of an actor",
   details:
@@ -39,4 +39,4 @@ export const command: Command = {
     const found = { ...actor, version, state, entries, messages };
     return print(call, found, () => `${JSON.stringify(found, null, 2)}\n`);
   },
-};
+});

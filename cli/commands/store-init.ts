@@ -1,17 +1,16 @@
 /** `grapevine store init`: creates a store for durable actors. */
 import { newStore, openStore } from "../../transport/actor-store/open.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 import { locationOf, STORE_FLAG } from "../store.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["store", "init"],
   summary: "create a store for durable actors",
   details:
     "Creates an SQLite file, or the schema grapevine in an existing PostgreSQL database. A store " +
     "that exists is left as it is. Run it once, not at each start: a lost volume would otherwise " +
     "go unnoticed, and actors would start empty.",
-  positionals: [],
   flags: [STORE_FLAG],
   examples: ["grapevine store init", "grapevine store init --store postgres://db.mesh/shop"],
   async run(call) {
@@ -26,4 +25,4 @@ export const command: Command = {
       created ? `created the store ${id} at ${name}\n` : `${name} holds the store ${id} already\n`,
     );
   },
-};
+});

@@ -1,6 +1,6 @@
 /** `grapevine store list`: lists the actors that have saved state. */
 import type { ActorRow } from "../../core/actors/store/contract.ts";
-import { type Command, usageError, valueFlag } from "../command.ts";
+import { defineCommand, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import {
   LIMIT_FLAG,
@@ -12,7 +12,7 @@ import {
 } from "../store.ts";
 import { formatTable } from "../text-table.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["store", "list"],
   summary: "list the actors in a store",
   details: "Lists the actors that have saved state, by type and key.",
@@ -49,4 +49,4 @@ export const command: Command = {
           ),
     );
   },
-};
+});

@@ -1,5 +1,5 @@
 /** `grapevine store messages`: lists the messages and reminders that have not run yet. */
-import { type Command, switchFlag } from "../command.ts";
+import { defineCommand, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import {
   LIMIT_FLAG,
@@ -12,7 +12,7 @@ import {
 } from "../store.ts";
 import { formatTable } from "../text-table.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["store", "messages"],
   summary: "list waiting messages and reminders",
   details:
@@ -49,4 +49,4 @@ export const command: Command = {
           ),
     );
   },
-};
+});

@@ -1,10 +1,10 @@
 /** `grapevine store move`: takes a store to another file or database. */
 import { moveStore } from "../../transport/actor-store/copy.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 import { describeCopy, locationOf, progressOf } from "../store.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["store", "move"],
   summary: "move a store to another file or database",
   details:
@@ -15,7 +15,6 @@ export const command: Command = {
     { name: "FROM", required: true, complete: "file" },
     { name: "TO", required: true, complete: "file" },
   ],
-  flags: [],
   examples: ["grapevine store move actors.db postgres://db.mesh/shop"],
   async run(call) {
     const [from = "", to = ""] = call.positionals.map((given) => locationOf(call, given));
@@ -31,4 +30,4 @@ export const command: Command = {
         : `moved the store (${describeCopy(copied)}); start its hosts with the new location\n`,
     );
   },
-};
+});

@@ -1,10 +1,10 @@
 /** `grapevine store retry`: runs failed messages again. */
 import { GrapevineError } from "../../core/errors.ts";
-import { type Command, switchFlag, usageError } from "../command.ts";
+import { defineCommand, switchFlag, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { STORE_FLAG, storeOf, wholeNumber } from "../store.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["store", "retry"],
   summary: "run failed messages again",
   details: "Makes a message that has failed due at once, and gives it 30 new tries.",
@@ -29,4 +29,4 @@ export const command: Command = {
       () => `${retried} ${retried === 1 ? "message is" : "messages are"} due again\n`,
     );
   },
-};
+});

@@ -1,16 +1,15 @@
 /** `grapevine store unseal`: takes back a move. */
 import { GrapevineError } from "../../core/errors.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 import { STORE_FLAG, storeOf } from "../store.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["store", "unseal"],
   summary: "use the source of an abandoned move again",
   details:
     "Only for a move whose target will never be used: whatever hosts have saved in the target is " +
     "missing here. Remove the target first.",
-  positionals: [],
   flags: [STORE_FLAG],
   examples: ["grapevine store unseal --store actors.db"],
   async run(call) {
@@ -24,4 +23,4 @@ export const command: Command = {
       () => `${store.name} can be used again\n`,
     );
   },
-};
+});

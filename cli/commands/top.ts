@@ -1,4 +1,4 @@
-import { type Command, switchFlag } from "../command.ts";
+import { defineCommand, switchFlag } from "../command.ts";
 import { print, warnOfUnheard } from "../output.ts";
 import { SORTS, topScreen } from "../top-screen.ts";
 
@@ -12,14 +12,13 @@ const CLEAR_LINE = "\x1b[K";
 const CLEAR_REST = "\x1b[J";
 const CLEAR_SCREEN = "\x1b[2J";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["top"],
   summary: "show a live list of services and their problems",
   details:
     "Shows the same figures as the dashboard, refreshed every two seconds. Press s to change the " +
     "order, q or Ctrl-C to quit. Prints once if the output is not a terminal, or with --once or " +
     "--json.",
-  positionals: [],
   flags: [switchFlag("once", "print once and exit")],
   examples: ["grapevine top", "grapevine top --once --json"],
   async run(call) {
@@ -62,4 +61,4 @@ export const command: Command = {
     }
     return 0;
   },
-};
+});

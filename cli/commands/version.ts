@@ -1,13 +1,11 @@
 /** `grapevine version`. */
 import { VERSION } from "../../agent/version.ts";
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["version"],
   summary: "print the version",
-  positionals: [],
-  flags: [],
   examples: ["grapevine version"],
   async run(call) {
     const { node } = process.versions;
@@ -18,4 +16,4 @@ export const command: Command = {
       () => `grapevine ${VERSION} (Node ${node}, ${platform})\n`,
     );
   },
-};
+});

@@ -1,13 +1,11 @@
 /** `grapevine workload list`: lists the workloads that have credentials on this host. */
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["workload", "list"],
   summary: "list the workloads of this host",
   details: "Lists the workloads created by `workload add` and `run`.",
-  positionals: [],
-  flags: [],
   examples: ["grapevine workload list"],
   async run(call) {
     const found = await call.agent().get("/v1/workloads");
@@ -17,4 +15,4 @@ export const command: Command = {
         : found.map(({ workload }) => `${workload}\n`).join("");
     });
   },
-};
+});

@@ -1,16 +1,15 @@
 /** `grapevine workload remove`: invalidates the password of a workload. */
-import type { Command } from "../command.ts";
+import { defineCommand } from "../command.ts";
 import { print } from "../output.ts";
 import { readServiceName } from "../service-names.ts";
 
-export const command: Command = {
+export const command = defineCommand({
   path: ["workload", "remove"],
   summary: "stop programs from calling services as a workload",
   details:
     "From the next request on, programs that still use its password are treated like any other " +
     "program on this host.",
   positionals: [{ name: "[NAMESPACE/]NAME", required: true, complete: "services" }],
-  flags: [],
   examples: ["grapevine workload remove shop/orders"],
   async run(call) {
     const { namespace, name } = readServiceName(call.positionals[0] ?? "");
@@ -18,4 +17,4 @@ export const command: Command = {
     const removed = await call.agent().request("DELETE", path);
     return print(call, removed, () => `removed the workload ${namespace}/${name}\n`);
   },
-};
+});
