@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { readFileText, readStreamText } from "../agent/config/input-limits.ts";
 import type { PolicyFile } from "../agent/policies/policy-file.ts";
 import { withReadKeys } from "../agent/policies/read-keys.ts";
+import { getOrCreate } from "../core/collections/maps.ts";
 import { GrapevineError } from "../core/errors.ts";
 import type { PolicyObject } from "../core/policy.ts";
 import { type Call, type Flag, repeatedFlag, switchFlag, usageError } from "./command.ts";
@@ -102,8 +103,7 @@ function duplicatesIn(files: readonly PolicyFile[], fallback = "default"): reado
     objects.flatMap((object, at) => {
       const { namespace = fallback, name } = object["metadata"] as Record<string, string>;
       const title = `${object["kind"]} ${namespace}/${name}`;
-      const first = seen.get(title) ?? { object, place: places[at] };
-      seen.set(title, first);
+      const first = getOrCreate(seen, title, () => ({ object, place: places[at] }));
       if (isDeepStrictEqual(first.object, object)) return [];
       return `${places[at]}: ${title} is defined differently at ${first.place}; rename or remove one`;
     }),

@@ -4,6 +4,7 @@
  * services remain, because a bundle makes no sense without them.
  */
 import { isIP } from "node:net";
+import { getOrCreate } from "../core/collections/maps.ts";
 import { isLoopback } from "../transport/addresses.ts";
 
 const LEFT_OUT = "(removed)";
@@ -45,8 +46,6 @@ export class Redaction {
   #nameOf(found: string): string {
     const address = found.replace(/^\[|\]$/g, "");
     if (isIP(address) === 0 || isLoopback(address) || /^[0.:]+$/.test(address)) return found;
-    const known = this.#names.get(address) ?? `address-${this.#names.size + 1}`;
-    this.#names.set(address, known);
-    return known;
+    return getOrCreate(this.#names, address, () => `address-${this.#names.size + 1}`);
   }
 }

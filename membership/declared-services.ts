@@ -3,6 +3,8 @@
  * instances, the instances that selectors choose, and the ports that Service objects map. Every node
  * derives these for itself, so they are in no document.
  */
+
+import { append } from "../core/collections/maps.ts";
 import type { ServiceKey } from "../core/types.ts";
 import {
   compareInstances,
@@ -45,9 +47,7 @@ export class DeclaredServices {
       }
       if (selector === undefined) continue;
       const source = sourceOf(declaration);
-      const selecting = this.#selecting.get(source) ?? [];
-      selecting.push(key);
-      this.#selecting.set(source, selecting);
+      append(this.#selecting, source, key);
     }
     for (const key of former.keys()) if (!this.#declared.has(key)) this.#changed.add(key);
     return this.#changed.size > 0;

@@ -2,6 +2,8 @@
  * The traffic reported by all agents, on one time line. Rates over the whole history are kept up to date as
  * buckets arrive; everything else is computed on request.
  */
+
+import { getOrCreate } from "../core/collections/maps.ts";
 import type { NodeId } from "../core/types.ts";
 import { BucketReader, COUNTER } from "./bucket.ts";
 import type { Series } from "./contract.ts";
@@ -130,9 +132,7 @@ export class Merged {
       for (let bucket = until - WINDOW_BUCKETS; bucket < until; bucket += 1) {
         part.read(bucket, this.#reader, ({ to, instance }) => {
           if (to !== service || instance === "") return;
-          const sum = own.get(instance) ?? new Sum();
-          own.set(instance, sum);
-          sum.add(this.#reader);
+          getOrCreate(own, instance, () => new Sum()).add(this.#reader);
         });
       }
       if (own.size > 0) byAgent.set(part.name, own);
@@ -230,11 +230,10 @@ export class Merged {
     const keys = from === CLIENTS ? [to, CLIENTS] : [to];
     if (parent !== "" && parent !== to) keys.push(parent);
     for (const key of keys) {
-      const trend = this.#trends.get(key) ?? {
+      const trend = getOrCreate(this.#trends, key, () => ({
         requests: new Uint32Array(BUCKETS),
         errors: new Uint32Array(BUCKETS),
-      };
-      this.#trends.set(key, trend);
+      }));
       const at = placeOf(bucket);
       trend.requests[at] = (trend.requests[at] as number) + requests;
       trend.errors[at] = (trend.errors[at] as number) + errors;

@@ -1,5 +1,6 @@
 /** The nodes, their views of each other, and how the keys of actors are distributed. */
 import { actorTypeOf } from "../core/actors/definition.ts";
+import { getOrCreate } from "../core/collections/maps.ts";
 import { Ring } from "../core/ring/ring.ts";
 import type { ServiceKey } from "../core/types.ts";
 import type { ActorType, Change, NodeRow, Nodes, SharedView } from "./contract.ts";
@@ -74,8 +75,7 @@ function viewsOf(parts: readonly Part[]): SharedView[] {
       one.name < other.name ? -1 : 1,
     );
     const key = doubts.map((doubt) => `${doubt.name} ${doubt.state}`).join();
-    const shared = byDoubts.get(key) ?? { agents: [], doubts };
-    byDoubts.set(key, shared);
+    const shared = getOrCreate(byDoubts, key, () => ({ agents: [], doubts }));
     shared.agents.push(name);
   }
   for (const { agents } of byDoubts.values()) agents.sort();

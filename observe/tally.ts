@@ -1,5 +1,6 @@
 /** Sums over a window of the merged history: by service, by instance, and between services and nodes. */
 
+import { getOrCreate } from "../core/collections/maps.ts";
 import { Breakdowns } from "./breakdowns.ts";
 import { type BucketReader, COUNTER } from "./bucket.ts";
 import { CLIENTS, type FlowName } from "./history.ts";
@@ -113,8 +114,7 @@ export class Tally {
 
   #addRouted({ from, parent, rule, to: backend }: FlowName, reader: BucketReader): void {
     const key = `${parent} ${rule} ${backend}`;
-    const route = this.#routes.get(key) ?? { parent, rule, backend, sum: new Sum() };
-    this.#routes.set(key, route);
+    const route = getOrCreate(this.#routes, key, () => ({ parent, rule, backend, sum: new Sum() }));
     route.sum.add(reader);
     if (parent === backend) return;
     sumOf(this.addressed, parent).add(reader);
@@ -123,8 +123,7 @@ export class Tally {
 
   #addReach(from: string, to: string, { counters, counts, placesLength }: BucketReader): void {
     const key = `${from} ${to}`;
-    const reach = this.reaches.get(key) ?? { from, to, attempts: 0, unreached: 0 };
-    this.reaches.set(key, reach);
+    const reach = getOrCreate(this.reaches, key, () => ({ from, to, attempts: 0, unreached: 0 }));
     for (let at = 0; at < placesLength; at += 1) reach.attempts += counts[at] as number;
     reach.unreached += counters[COUNTER.unreached] as number;
   }
@@ -132,8 +131,7 @@ export class Tally {
 
 function edgeOf(edges: Map<string, EdgeSum>, from: string, to: string): Sum {
   const key = `${from} ${to}`;
-  const edge = edges.get(key) ?? { from, to, sum: new Sum() };
-  edges.set(key, edge);
+  const edge = getOrCreate(edges, key, () => ({ from, to, sum: new Sum() }));
   return edge.sum;
 }
 

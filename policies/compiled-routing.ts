@@ -5,6 +5,7 @@
  * only recompiles the affected services, so that traffic splits of the others are not reset.
  */
 
+import { append } from "../core/collections/maps.ts";
 import type { PolicyDocument } from "../core/policy.ts";
 import type { ExternalHosts } from "../core/router/external-hosts.ts";
 import type { InstanceTls, RouteTable, Routing } from "../core/router/routing.ts";
@@ -159,9 +160,7 @@ export class CompiledRouting implements Routing {
       this.#services.set(service, routes);
       for (const backend of routes.backends) {
         if (backend === service) continue;
-        const parents = this.#parents.get(backend) ?? [];
-        this.#parents.set(backend, parents);
-        parents.push(service);
+        append(this.#parents, backend, service);
       }
     }
     this.declarations = declareServices(documents.filter(isService), this.#routes.values());

@@ -2,6 +2,7 @@
 import { ownCondition, RecentDelays } from "../agent/observe/own-condition.ts";
 import { policiesInForce } from "../agent/observe/policies.ts";
 import { ViewEvents } from "../agent/telemetry/view-events.ts";
+import { getOrCreate } from "../core/collections/maps.ts";
 import type { DecisionRecord } from "../core/record.ts";
 import type { ServiceKey } from "../core/types.ts";
 import type { MeshView } from "../core/view.ts";
@@ -113,9 +114,7 @@ export class Onlooker {
   }
 
   #historyOf(agent: SimAgent): History {
-    const history = this.#histories.get(agent) ?? new History();
-    this.#histories.set(agent, history);
-    return history;
+    return getOrCreate(this.#histories, agent, () => new History());
   }
 
   #report(agent: SimAgent, question: Parameters<typeof composeReport>[0], seer: SimAgent) {

@@ -5,6 +5,7 @@
  * believe them gone.
  */
 
+import { append } from "../core/collections/maps.ts";
 import type { Members } from "../membership/detector/members.ts";
 import { instanceKey } from "../membership/directory/document-fields.ts";
 import type { SimAgent } from "./node/agent.ts";
@@ -122,9 +123,7 @@ function compareRoots(running: readonly Host[], add: (text: string) => boolean):
   const byRoot = new Map<string, string[]>();
   for (const host of running) {
     const root = (host.agent as SimAgent).node.directory.root();
-    const names = byRoot.get(root) ?? [];
-    byRoot.set(root, names);
-    names.push(host.name);
+    append(byRoot, root, host.name);
   }
   if (byRoot.size < 2) return;
   for (const [root, names] of byRoot) {

@@ -3,6 +3,8 @@
  * most once. What a process of this run has signed is known to be genuine, so a thousand receivers
  * need not verify it again; anything else goes to the real verifier.
  */
+
+import { makeRoom } from "../core/collections/maps.ts";
 import type { Signer, Verifier } from "../core/seams.ts";
 import type { NodeId } from "../core/types.ts";
 
@@ -57,10 +59,7 @@ export class Signatures implements Verifier {
   }
 
   #remember(signed: Signed): void {
-    if (this.#genuine.size >= REMEMBERED_MAX) {
-      const oldest = this.#genuine.keys().next().value;
-      if (oldest !== undefined) this.#genuine.delete(oldest);
-    }
+    makeRoom(this.#genuine, REMEMBERED_MAX);
     this.#genuine.set(keyOf(signed.signature), signed);
   }
 }

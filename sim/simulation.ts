@@ -3,6 +3,8 @@
  * invariant may be violated; then every fault is healed, and all nodes must converge within a
  * bound. The result is plain data and, except for the elapsed time, a function of the plan alone.
  */
+
+import { sortedRecord } from "../core/collections/maps.ts";
 import { MEMBERSHIP_PRESETS, suspicionBounds } from "../membership/detector/config.ts";
 import { CHECKERS } from "./checkers/all.ts";
 import type { CheckContext, Violation } from "./checkers/checker.ts";
@@ -128,7 +130,7 @@ export class Simulation {
 
   /** How often each invariant had something to judge. */
   get judged(): Readonly<Record<string, number>> {
-    return sorted(this.#panel.judged);
+    return sortedRecord(this.#panel.judged);
   }
 
   report(): Report {
@@ -141,9 +143,9 @@ export class Simulation {
       wallMs: 0,
       events: world.events,
       hash: world.hash,
-      faults: sorted(this.#faults.counts),
+      faults: sortedRecord(this.#faults.counts),
       violations: this.#panel.violations,
-      marks: sorted(marks),
+      marks: sortedRecord(marks),
       metrics: {
         ...this.#measures.summary(this.fleet),
         convergedMs: this.#convergedMs ?? -1,
@@ -336,8 +338,4 @@ export function checkContext(plan: Plan): CheckContext {
     limitPerSecond: plan.workload.limitPerSecond ?? 0,
     concurrentMax: CONCURRENT_MAX,
   };
-}
-
-function sorted(counts: ReadonlyMap<string, number>): Record<string, number> {
-  return Object.fromEntries([...counts].sort(([one], [other]) => (one < other ? -1 : 1)));
 }

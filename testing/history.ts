@@ -5,6 +5,7 @@
  */
 import { RemoteError } from "../core/actors/remote-error.ts";
 import type { Commit } from "../core/actors/store/contract.ts";
+import { getOrCreate } from "../core/collections/maps.ts";
 import type { GrapevineError } from "../core/errors.ts";
 import type { Violation } from "./story.ts";
 
@@ -198,13 +199,11 @@ export class History {
   }
 
   #recordOf(actor: string): ActorRecord {
-    const record = this.#actors.get(actor) ?? {
+    return getOrCreate(this.#actors, actor, () => ({
       current: { origin: "the initial state" },
       stored: new Map(),
       everStored: new Set(),
-    };
-    this.#actors.set(actor, record);
-    return record;
+    }));
   }
 
   #report(rule: keyof typeof RULES, { actor }: { readonly actor: string }, detail: string): void {

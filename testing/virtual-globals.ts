@@ -8,6 +8,7 @@ import nodeCrypto from "node:crypto";
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers";
 import timerPromises from "node:timers/promises";
+import { getOrCreate } from "../core/collections/maps.ts";
 import type { Random, Timer } from "../core/seams.ts";
 
 /** A simulated process, or the scenario. */
@@ -214,8 +215,7 @@ class VirtualTimer {
   }
 
   [Symbol.toPrimitive](): number {
-    const numbered = VirtualTimer.#numbered.get(this.#environment) ?? [];
-    VirtualTimer.#numbered.set(this.#environment, numbered);
+    const numbered = getOrCreate(VirtualTimer.#numbered, this.#environment, () => []);
     return -(numbered.indexOf(this) + 1 || numbered.push(this));
   }
 }

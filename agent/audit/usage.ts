@@ -4,6 +4,7 @@
  * objects, by the caller's proven identity and the rule that decided.
  */
 import { hash } from "node:crypto";
+import { getOrCreate } from "../../core/collections/maps.ts";
 import type { DecisionRecord } from "../../core/record.ts";
 import { shortCaller } from "../../core/trust/callers.ts";
 import { isRecord, isText, isWhole } from "../../core/trust/fields.ts";
@@ -242,7 +243,5 @@ function addTo(day: Day, wanted: string, count: number): void {
 }
 
 function inner<Value>(map: Map<string, Map<string, Value>>, key: string): Map<string, Value> {
-  const found = map.get(key) ?? new Map<string, Value>();
-  map.set(key, found);
-  return found;
+  return getOrCreate(map, key, () => new Map());
 }

@@ -4,6 +4,7 @@
  * by either side is a warning: waiting does not fix it.
  */
 import type { Logger } from "pino";
+import { evictOldest } from "../../core/collections/maps.ts";
 import type { CloseReason } from "../../core/seams.ts";
 import { explain } from "./join-attempts.ts";
 
@@ -27,8 +28,7 @@ export class DialLog {
     if (this.#logged.get(address) === reason.kind) return;
     this.#logged.delete(address);
     this.#logged.set(address, reason.kind);
-    if (this.#logged.size > ADDRESSES_MAX)
-      this.#logged.delete(this.#logged.keys().next().value ?? "");
+    evictOldest(this.#logged, ADDRESSES_MAX);
     const level = reason.kind === "rejected" ? "warn" : "info";
     const message = `cannot connect to ${address}, will retry: ${explain(reason)}`;
     this.#logger[level]({ address, reason: reason.kind }, message);

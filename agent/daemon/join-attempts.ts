@@ -2,6 +2,8 @@
  * Reports the first result of dialling an address that an operator asked to join. The failure
  * detector does the dialling and retries forever.
  */
+
+import { append } from "../../core/collections/maps.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { CloseReason } from "../../core/seams.ts";
 
@@ -24,9 +26,7 @@ export class JoinAttempts {
           waiting.reject(failed(address, `no answer within ${JOIN_TIMEOUT_MS / 1_000} s`)),
         );
       }, JOIN_TIMEOUT_MS);
-      const waiting = this.#waiting.get(address) ?? [];
-      waiting.push({ resolve, reject, timer });
-      this.#waiting.set(address, waiting);
+      append(this.#waiting, address, { resolve, reject, timer });
     });
   }
 

@@ -1,4 +1,6 @@
 /** Describes the ports that the agent cannot open for names, with a remedy. */
+
+import { append } from "../../core/collections/maps.ts";
 import { meshHostOf } from "../../core/names.ts";
 import { type MeshView, portsOf, type ServiceView } from "../../core/view.ts";
 import { ownPorts, type PortSurvey } from "./port-survey.ts";
@@ -15,9 +17,7 @@ export function describeProblems(survey: PortSurvey, view: MeshView): readonly s
       const reason = reasonOf(port, service, survey, view);
       if (reason === undefined) continue;
       const problem = `port ${port} ${reason}`;
-      const known = names.get(problem) ?? [];
-      known.push(meshHostOf({ service: service.key, instance: undefined }));
-      names.set(problem, known);
+      append(names, problem, meshHostOf({ service: service.key, instance: undefined }));
     }
   }
   return [...names].map(([problem, which]) => `${listed(which)}: ${problem}`);

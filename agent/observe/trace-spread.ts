@@ -3,6 +3,7 @@
  * notifies the agents to which it had sent the request; they export their records and notify the next ones.
  */
 import { encode } from "../../core/codec.ts";
+import { getOrCreate } from "../../core/collections/maps.ts";
 import type { DecisionRecord } from "../../core/record.ts";
 import type { Recorded, Records } from "../../core/records.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
@@ -61,8 +62,7 @@ export class TraceSpread {
   #tell(record: DecisionRecord): void {
     for (const { agent } of record.attempts) {
       if (agent === "") continue;
-      const traces = this.#waiting.get(agent) ?? new Set();
-      this.#waiting.set(agent, traces);
+      const traces = getOrCreate(this.#waiting, agent, () => new Set());
       if (traces.size < TRACES_MAX) traces.add(traceIdOf(record));
     }
     if (this.#isWaiting || this.#waiting.size === 0) return;

@@ -1,4 +1,6 @@
 /** Finds the certificates in Secrets and ConfigMaps that are not valid, or soon will not be. */
+
+import { getOrCreate } from "../../core/collections/maps.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
@@ -157,9 +159,7 @@ function placeOf(key: string, at: number): string {
 }
 
 function usesOf(documents: readonly PolicyDocument[]): readonly Use[] {
-  const uses = usesIn.get(documents) ?? findUses(documents);
-  usesIn.set(documents, uses);
-  return uses;
+  return getOrCreate(usesIn, documents, () => findUses(documents));
 }
 
 function findUses(documents: readonly PolicyDocument[]): Use[] {

@@ -5,6 +5,7 @@
  * enable them want every line.
  */
 import type { Logger } from "pino";
+import { getOrCreate } from "../../core/collections/maps.ts";
 import type { Clock, Timer } from "../../core/seams.ts";
 import type { Millis } from "../../core/types.ts";
 
@@ -52,11 +53,7 @@ export class LineRate {
   }
 
   #periodOf(logger: Logger, level: number): Period {
-    let levels = this.#periods.get(logger);
-    if (levels === undefined) {
-      levels = new Map();
-      this.#periods.set(logger, levels);
-    }
+    const levels = getOrCreate(this.#periods, logger, () => new Map());
     const now = this.#clock.now();
     const known = levels.get(level);
     // A period that suppressed lines ends with its timer, which reports them.

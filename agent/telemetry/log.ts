@@ -7,6 +7,7 @@
 
 import type { DestinationStream, Level, LogFn, Logger } from "pino";
 import pino from "pino";
+import { getOrCreate } from "../../core/collections/maps.ts";
 import type { Clock } from "../../core/seams.ts";
 import { SystemClock } from "../../transport/clock.ts";
 import { LineRate } from "./line-rate.ts";
@@ -86,12 +87,7 @@ export class Log {
 
   /** The logger of a component, created once per name. */
   component(name: string): Logger {
-    let logger = this.#components.get(name);
-    if (logger === undefined) {
-      logger = this.root.child({ component: name });
-      this.#components.set(name, logger);
-    }
-    return logger;
+    return getOrCreate(this.#components, name, () => this.root.child({ component: name }));
   }
 
   /** Replaces node ids by member names in messages, but not in fields. */

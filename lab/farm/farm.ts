@@ -6,6 +6,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
+import { sortedRecord } from "../../core/collections/maps.ts";
 import { missing } from "../../sim/coverage.ts";
 import { drawPlan, type ProfileChoice } from "../../sim/plans/profiles.ts";
 import type { FarmResult, FarmTask } from "./worker.ts";
@@ -138,9 +139,9 @@ class Tally {
   }
 
   summary(skipped: number, wallMs: number): FarmSummary {
-    const faults = sorted(this.#faults);
-    const marks = sorted(this.#marks);
-    const judged = sorted(this.#judged);
+    const faults = sortedRecord(this.#faults);
+    const marks = sortedRecord(this.#marks);
+    const judged = sortedRecord(this.#judged);
     return {
       seeds: this.seeds,
       skipped,
@@ -187,8 +188,4 @@ class Tally {
 
 function count(into: Map<string, number>, counts: Readonly<Record<string, number>>): void {
   for (const [name, each] of Object.entries(counts)) into.set(name, (into.get(name) ?? 0) + each);
-}
-
-function sorted(counts: ReadonlyMap<string, number>): Record<string, number> {
-  return Object.fromEntries([...counts].sort(([one], [other]) => (one < other ? -1 : 1)));
 }

@@ -8,6 +8,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { sortedRecord } from "../../core/collections/maps.ts";
 import type { NodeId } from "../../core/types.ts";
 import { CHECKERS } from "../../sim/checkers/all.ts";
 import type { Violation } from "../../sim/checkers/checker.ts";
@@ -151,10 +152,10 @@ class RealRun {
     const { counts } = this.#callers as Callers;
     return {
       wallMs: Math.round(performance.now() - this.#startedMs),
-      faults: sorted(this.#faults?.counts ?? new Map()),
+      faults: sortedRecord(this.#faults?.counts ?? new Map()),
       violations: this.#panel.violations,
       judged: [...this.#judged, "L-M8"],
-      marks: sorted(this.#marks),
+      marks: sortedRecord(this.#marks),
       metrics: {
         ...this.#measures.detection(),
         convergedMs: convergedMs ?? -1,
@@ -354,8 +355,4 @@ class RealRun {
       work.then(resolve, reject).finally(() => signal.removeEventListener("abort", stop));
     });
   }
-}
-
-function sorted(counts: ReadonlyMap<string, number>): Record<string, number> {
-  return Object.fromEntries([...counts].sort(([one], [other]) => (one < other ? -1 : 1)));
 }

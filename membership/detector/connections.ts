@@ -5,6 +5,8 @@
  * are retried forever at a bounded rate. Two nodes may dial each other at the same time; to make
  * that rare, the one with the greater identity waits briefly first.
  */
+
+import { makeRoom } from "../../core/collections/maps.ts";
 import type { CloseReason, Random } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import { backoffMs } from "./backoff.ts";
@@ -402,10 +404,7 @@ export class Connections {
   #attemptAt(peer: NodeId, now: Millis): Attempt {
     const known = this.#attempts.get(peer);
     if (known !== undefined) return known;
-    if (this.#attempts.size >= ADDRESSES_MAX) {
-      const oldest = this.#attempts.keys().next().value;
-      if (oldest !== undefined) this.#attempts.delete(oldest);
-    }
+    makeRoom(this.#attempts, ADDRESSES_MAX);
     const pauseMs = this.#parts.self < peer ? 0 : POLITE_PAUSE_MS;
     const attempt: Attempt = { failures: 0, nextAt: (now + pauseMs) as Millis };
     this.#attempts.set(peer, attempt);

@@ -1,4 +1,6 @@
 /** Counts how often a subject recently contradicted an accuser. */
+
+import { makeRoom } from "../../core/collections/maps.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 
 const HALF_LIFE_MS = 300_000;
@@ -13,9 +15,7 @@ export class Contradictions {
     const key = keyOf(accuser, subject);
     const score = this.#scoreOf(key, now) + 1;
     this.#scores.delete(key);
-    if (this.#scores.size >= PAIRS_MAX) {
-      this.#scores.delete(this.#scores.keys().next().value as string);
-    }
+    makeRoom(this.#scores, PAIRS_MAX);
     this.#scores.set(key, { score, at: now });
   }
 

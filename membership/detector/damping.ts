@@ -9,6 +9,8 @@
  * immediately and deaths after a short delay at most, so a faulty or lying observer cannot keep a
  * healthy member down.
  */
+
+import { makeRoom } from "../../core/collections/maps.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 
 /** Half-life of the score (ringpop: 5 min). */
@@ -39,9 +41,7 @@ export class Damping {
     this.#decay(now);
     const score = (this.#scores.get(accuser) ?? 0) + WEIGHTS[verdict];
     this.#scores.delete(accuser);
-    if (this.#scores.size >= ACCUSERS_MAX) {
-      this.#scores.delete(this.#scores.keys().next().value as NodeId);
-    }
+    makeRoom(this.#scores, ACCUSERS_MAX);
     this.#scores.set(accuser, score);
     const beyond = Math.floor(this.#total() - FREE);
     if (beyond <= 0) return 0;

@@ -11,6 +11,8 @@
  * While this node hears from no other member, the fault may well be its own, so its verdicts stay
  * private until it does.
  */
+
+import { makeRoom } from "../../core/collections/maps.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import type { Awareness } from "./awareness.ts";
 import type { Beliefs } from "./beliefs.ts";
@@ -123,10 +125,7 @@ export class Verdicts {
 
   /** A connection was reset; the next connection attempt will show why. */
   onReset(peer: NodeId, now: Millis): void {
-    if (this.#resets.size >= RESETS_MAX) {
-      const oldest = this.#resets.keys().next().value;
-      if (oldest !== undefined) this.#resets.delete(oldest);
-    }
+    makeRoom(this.#resets, RESETS_MAX);
     this.#resets.delete(peer);
     this.#resets.set(peer, now);
   }

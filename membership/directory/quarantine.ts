@@ -2,6 +2,8 @@
  * Remembers refused messages by hash for a while, so that anti-entropy does not fetch a bad
  * document again and again.
  */
+
+import { makeRoom } from "../../core/collections/maps.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 
 interface Refusal {
@@ -27,10 +29,7 @@ export class Quarantine {
 
   add(hash: string, refusal: Refusal): void {
     this.#entries.delete(hash);
-    if (this.#entries.size >= this.#sizeMax) {
-      const oldest = this.#entries.keys().next().value;
-      if (oldest !== undefined) this.#entries.delete(oldest);
-    }
+    makeRoom(this.#entries, this.#sizeMax);
     this.#entries.set(hash, refusal);
   }
 

@@ -3,6 +3,8 @@
  * valid certificate, covered by a lease, and within the size and rate limits. Refused messages are
  * remembered for a while, so that anti-entropy does not fetch them again.
  */
+
+import { makeRoom } from "../../core/collections/maps.ts";
 import { DOCUMENT_BYTES_MAX } from "../../core/limits.ts";
 import { KeyedBuckets } from "../../core/rate/keyed-buckets.ts";
 import type { Rate } from "../../core/rate/token-bucket.ts";
@@ -119,9 +121,7 @@ export class Screening {
 
   #noteCertified(owner: NodeId, out: DirectoryOutput): void {
     if (this.#certified.has(owner)) return;
-    if (this.#certified.size >= this.#parts.config.ownersMax) {
-      this.#certified.delete(this.#certified.keys().next().value as NodeId);
-    }
+    makeRoom(this.#certified, this.#parts.config.ownersMax);
     this.#certified.add(owner);
     out.certified?.(owner);
   }

@@ -2,6 +2,8 @@
  * Finds members that send bad signatures. No honest agent does, because it verifies whatever it forwards.
  * Failures are counted in the verifier, so that every kind of record is covered.
  */
+
+import { evictOldest } from "../../core/collections/maps.ts";
 import { TokenBucket } from "../../core/rate/token-bucket.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 
@@ -50,9 +52,7 @@ export class Forgers {
           };
     this.#forgers.delete(peer);
     this.#forgers.set(peer, forger);
-    if (this.#forgers.size > FORGERS_MAX) {
-      this.#forgers.delete(this.#forgers.keys().next().value as NodeId);
-    }
+    evictOldest(this.#forgers, FORGERS_MAX);
     forger.count += count;
     forger.lastAt = now;
     if (forger.bucket.take(count, FORGERIES, now)) return false;

@@ -2,6 +2,8 @@
  * Who may call which service, compiled from the AccessPolicy objects of the mesh. Services that no
  * policy selects are open to all callers.
  */
+
+import { append } from "../../core/collections/maps.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import type { ServiceKey } from "../../core/types.ts";
@@ -42,9 +44,7 @@ export class AccessTable {
       const policy = former?.policyOf(document) ?? readPolicy(document);
       this.#policies.set(document, policy);
       const { namespace } = document;
-      const policies = this.#namespaces.get(namespace) ?? [];
-      policies.push(policy);
-      this.#namespaces.set(namespace, policies);
+      append(this.#namespaces, namespace, policy);
     }
   }
 

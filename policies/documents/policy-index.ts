@@ -1,4 +1,6 @@
 /** Resolves references to objects by name. */
+
+import { append, getOrCreate } from "../../core/collections/maps.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 
 export class PolicyIndex {
@@ -7,8 +9,7 @@ export class PolicyIndex {
   constructor(documents: Iterable<PolicyDocument>) {
     for (const document of documents) {
       const { kind, namespace, name } = document;
-      const known = this.#byKind.get(kind) ?? new Map<string, PolicyDocument>();
-      this.#byKind.set(kind, known);
+      const known = getOrCreate(this.#byKind, kind, () => new Map());
       known.set(`${namespace}/${name}`, document);
     }
   }
@@ -30,21 +31,14 @@ export function groupedBy(
   keysOf: (document: PolicyDocument) => readonly string[],
 ): (documents: readonly PolicyDocument[], key: string) => readonly PolicyDocument[] {
   const known = new WeakMap<readonly PolicyDocument[], Map<string, PolicyDocument[]>>();
-  return (documents, wanted) => {
-    let groups = known.get(documents);
-    if (groups === undefined) {
-      groups = new Map();
-      known.set(documents, groups);
-      for (const document of documents) {
-        for (const key of new Set(keysOf(document))) {
-          const group = groups.get(key) ?? [];
-          groups.set(key, group);
-          group.push(document);
-        }
-      }
+  const group = (documents: readonly PolicyDocument[]) => {
+    const groups = new Map<string, PolicyDocument[]>();
+    for (const document of documents) {
+      for (const key of new Set(keysOf(document))) append(groups, key, document);
     }
-    return groups.get(wanted) ?? [];
+    return groups;
   };
+  return (documents, key) => getOrCreate(known, documents, () => group(documents)).get(key) ?? [];
 }
 
 /** The precedence of conflicting objects: by age, then by name. */

@@ -1,5 +1,6 @@
 /** The servers outside the mesh that XBackends declare. */
 
+import { append } from "../../core/collections/maps.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
@@ -42,11 +43,7 @@ export class DeclaredHosts implements ExternalHosts {
     const index = new PolicyIndex(declared.length === 0 ? [] : documents);
     this.all = declared.map((document) => hostOf(document, index));
     this.#byService = new Map(this.all.map((host) => [host.service, host]));
-    for (const host of this.all) {
-      const known = this.#byHost.get(host.host) ?? [];
-      this.#byHost.set(host.host, known);
-      known.push(host);
-    }
+    for (const host of this.all) append(this.#byHost, host.host, host);
   }
 
   get(service: ServiceKey): ExternalHost | undefined {

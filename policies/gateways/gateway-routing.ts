@@ -2,6 +2,8 @@
  * Routes requests that enter through Gateways: first the most specific listener for the host, then
  * the most specific hostname of its routes with a match, then the best match.
  */
+
+import { append } from "../../core/collections/maps.ts";
 import { memoize } from "../../core/collections/memoize.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type {
@@ -176,9 +178,7 @@ export function gatewayPorts(
       const hosts = hostTables(listener, listeners, routes, index, random);
       for (const address of addresses.length === 0 ? [""] : addresses) {
         const key = `${address} ${listener.spec.port}`;
-        const known = open.get(key) ?? [];
-        open.set(key, known);
-        known.push({ listener, hosts });
+        append(open, key, { listener, hosts });
       }
     }
   }

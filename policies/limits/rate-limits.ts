@@ -5,6 +5,7 @@
  * 10%.
  */
 
+import { append } from "../../core/collections/maps.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { Counter, InboundPolicy, InboundRequest } from "../../core/inbound/inbound-policy.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
@@ -97,9 +98,7 @@ export class RateLimits implements InboundPolicy {
       if (!isRateLimit(document) || !conforms(RATE_LIMIT_SCHEMA, document.object)) continue;
       for (const service of targetsOf(document)) {
         const known = former.find((each) => each.document === document && each.service === service);
-        const list = services.get(service) ?? [];
-        services.set(service, list);
-        list.push(known ?? this.#enforce(document, service));
+        append(services, service, known ?? this.#enforce(document, service));
       }
     }
     this.#services = services;

@@ -6,6 +6,7 @@
  * matches that require a header or query parameter are indexed by its value.
  */
 
+import { append, getOrCreate } from "../../core/collections/maps.ts";
 import { asciiTarget, decodedText, targetText } from "../../core/http/syntax.ts";
 import { compilePattern, type Pattern } from "../documents/pattern.ts";
 import type { HttpMatchSpec } from "../documents/routes.ts";
@@ -136,7 +137,7 @@ class Bucket {
     const parameter = query.findLast(({ pattern }) => pattern === undefined);
     if (header !== undefined) addByValue(this.#byHeader, header, entry);
     else if (parameter !== undefined) addByValue(this.#byQuery, parameter, entry);
-    else addTo(this.#plain, method, entry);
+    else append(this.#plain, method, entry);
   }
 
   /** Returns the lowest matching rank above `after`; -1 if there is none. */
@@ -159,15 +160,8 @@ class Bucket {
 }
 
 function addByValue(index: ByValue, { name, value }: Condition, entry: Entry): void {
-  const values = index.get(name) ?? new Map<string, Entry[]>();
-  index.set(name, values);
-  addTo(values, value, entry);
-}
-
-function addTo(lists: Map<string, Entry[]>, key: string, entry: Entry): void {
-  const entries = lists.get(key);
-  if (entries === undefined) lists.set(key, [entry]);
-  else entries.push(entry);
+  const values = getOrCreate(index, name, () => new Map());
+  append(values, value, entry);
 }
 
 /** `best`, or a lower rank of the list. */
@@ -209,8 +203,7 @@ export class HttpMatches {
       const buckets = match.isExact ? this.#exact : this.#prefixes;
       const decoded = isDecoded ? decodedPath(match.path) : match.path;
       const path = match.isExact ? decoded : normalPrefix(decoded);
-      const bucket = buckets.get(path) ?? new Bucket();
-      buckets.set(path, bucket);
+      const bucket = getOrCreate(buckets, path, () => new Bucket());
       bucket.add({ rank, match });
       if (!match.isExact) this.#lengthMax = Math.max(this.#lengthMax, path.length);
     }

@@ -1,4 +1,6 @@
 /** The services that Service objects and routes make exist, with or without instances. */
+
+import { getOrCreate } from "../../core/collections/maps.ts";
 import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
@@ -51,11 +53,7 @@ export function declareServices(
 
 /** `document`: a Service. */
 export function declarationOf(document: PolicyDocument): ServiceDeclaration {
-  const known = ofDocuments.get(document);
-  if (known !== undefined) return known;
-  const declaration = readService(document);
-  ofDocuments.set(document, declaration);
-  return declaration;
+  return getOrCreate(ofDocuments, document, () => readService(document));
 }
 
 function withRoute(

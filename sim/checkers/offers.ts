@@ -1,6 +1,8 @@
 /**
  * Which nodes offer which instances, as acknowledged, and since when. Derived from the trace alone.
  */
+
+import { getOrCreate } from "../../core/collections/maps.ts";
 import type { TraceEventOf } from "../trace.ts";
 
 export interface Offer {
@@ -34,10 +36,8 @@ export class Offers {
     instance,
   }: TraceEventOf<"registered"> | TraceEventOf<"deregistered">): void {
     const service = instance.slice(0, instance.lastIndexOf("/"));
-    const instances = this.#byService.get(service) ?? new Map<string, Map<number, Offer>>();
-    this.#byService.set(service, instances);
-    const nodes = instances.get(instance) ?? new Map<number, Offer>();
-    instances.set(instance, nodes);
+    const instances = getOrCreate(this.#byService, service, () => new Map());
+    const nodes = getOrCreate(instances, instance, () => new Map());
     nodes.set(node, { isThere: kind === "registered", at });
   }
 

@@ -1,4 +1,6 @@
 /** Since when each node has known a member to be alive, and what it offers. Derived from the trace alone. */
+
+import { getOrCreate } from "../../core/collections/maps.ts";
 import type { Handlers } from "./checker.ts";
 
 interface Sighting {
@@ -37,9 +39,7 @@ export class Sightings {
 
   #of(node: number, member: number): Sighting | undefined {
     if (node >= NODES_MAX || member >= NODES_MAX) return undefined;
-    const known = this.#byNode.get(node) ?? new Map<number, Sighting>();
-    const sighting = known.get(member) ?? { alive: undefined, stored: undefined };
-    this.#byNode.set(node, known.set(member, sighting));
-    return sighting;
+    const known = getOrCreate(this.#byNode, node, () => new Map());
+    return getOrCreate(known, member, () => ({ alive: undefined, stored: undefined }));
   }
 }

@@ -2,6 +2,8 @@
  * Directory statements parsed once for all nodes of a run. The nodes share one copy of each, and
  * because it is the same object everywhere, trees that store it can be shared as well.
  */
+
+import { makeRoom } from "../../core/collections/maps.ts";
 import {
   freshReader,
   type ReadMessage,
@@ -25,10 +27,7 @@ export class SharedReader implements StatementReader {
     if (known !== undefined && isEqual(known.message, message)) return known.read;
     const copy = new Uint8Array(message);
     const read = freshReader.read(copy);
-    if (this.#known.size >= REMEMBERED_MAX) {
-      const oldest = this.#known.keys().next().value;
-      if (oldest !== undefined) this.#known.delete(oldest);
-    }
+    makeRoom(this.#known, REMEMBERED_MAX);
     this.#known.set(key, { message: copy, read });
     return read;
   }

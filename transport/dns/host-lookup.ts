@@ -7,6 +7,7 @@ import type { LookupAddress } from "node:dns";
 import { lookup, Resolver } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
+import { getOrCreate } from "../../core/collections/maps.ts";
 import type { ResolvedAddress } from "../../core/dns/followed-name.ts";
 import { isLoopback } from "../addresses.ts";
 import { modifiedAt, RESOLV_CONF, readSearch, searchedNames } from "./resolv-conf.ts";
@@ -52,11 +53,9 @@ export class HostLookup {
   /** At least one address. Rejects with the codes of `dns.lookup`. */
   find(host: string): Promise<Addresses> {
     const name = host.toLowerCase();
-    const known = this.#pending.get(name);
-    if (known !== undefined) return known;
-    const found = this.#find(name).finally(() => this.#pending.delete(name));
-    this.#pending.set(name, found);
-    return found;
+    return getOrCreate(this.#pending, name, () =>
+      this.#find(name).finally(() => this.#pending.delete(name)),
+    );
   }
 
   async #find(name: string): Promise<Addresses> {

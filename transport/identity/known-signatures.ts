@@ -2,6 +2,8 @@
  * Remembers signatures that were valid. The same few certificates accompany thousands of documents and
  * policies, and verifying one takes a tenth of a millisecond.
  */
+
+import { evictOldest } from "../../core/collections/maps.ts";
 import type { Verifier } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
 
@@ -28,12 +30,7 @@ export class KnownSignatures implements Verifier {
     if (!this.#verifier.verify(id, bytes, signature)) return false;
     // The bytes may be part of a larger buffer.
     this.#known.set(name, { id, bytes: Uint8Array.from(bytes) });
-    if (this.#known.size > KNOWN_MAX) {
-      for (const oldest of this.#known.keys()) {
-        this.#known.delete(oldest);
-        break;
-      }
-    }
+    evictOldest(this.#known, KNOWN_MAX);
     return true;
   }
 }

@@ -14,6 +14,7 @@ import {
   verify,
 } from "node:crypto";
 import { assert } from "../../core/assert.ts";
+import { evictOldest } from "../../core/collections/maps.ts";
 import type { Signer, Verifier } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
 import { loadSodium, type Sodium } from "../crypto/sodium.ts";
@@ -100,10 +101,7 @@ export class KeyVerifier implements Verifier {
     if (raw?.length !== PUBLIC_KEY_BYTES) return undefined;
     const key = this.#sodium === undefined ? keyObjectOf(raw) : raw;
     this.#keys.set(id, key);
-    if (this.#keys.size > this.#keysMax) {
-      const oldest = this.#keys.keys().next().value;
-      if (oldest !== undefined) this.#keys.delete(oldest);
-    }
+    evictOldest(this.#keys, this.#keysMax);
     return key;
   }
 }

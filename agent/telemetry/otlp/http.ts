@@ -1,6 +1,7 @@
 /** Sends each batch to a collector by one HTTP request, as JSON or protobuf, over connections that are kept. */
 import http from "node:http";
 import https from "node:https";
+import { getOrCreate } from "../../../core/collections/maps.ts";
 import type { OtlpEndpoint, Signal } from "../../config/otlp-endpoint.ts";
 import {
   type Answer,
@@ -90,9 +91,7 @@ export class HttpCollector implements Collector {
   #poolFor({ protocol }: URL): http.Agent {
     const proxy = process.env["NODE_USE_ENV_PROXY"] === "1" ? { proxyEnv: process.env } : {};
     const { Agent } = protocol === "https:" ? https : http;
-    const pool = this.#pools.get(protocol) ?? new Agent({ keepAlive: true, ...proxy });
-    this.#pools.set(protocol, pool);
-    return pool;
+    return getOrCreate(this.#pools, protocol, () => new Agent({ keepAlive: true, ...proxy }));
   }
 }
 
