@@ -1,33 +1,19 @@
 /** The processes that host an actor type, and how their store serves them. */
 import type { ActorHostRow } from "../../observe/contract.ts";
 import { formatDuration } from "../../observe/format.ts";
-import { Panel, Scroll, State } from "./basics.tsx";
+import { Panel, State } from "./basics.tsx";
+import { numeric, Table } from "./table.tsx";
 
 export function ActorHosts({ hosts }: { readonly hosts: readonly ActorHostRow[] }) {
   const isDurable = hosts.some(({ dueMs }) => dueMs !== null);
   const titles = isDurable ? ["Commit, p50", "Conflicts", "Oldest due message"] : [];
   return (
     <Panel title="Hosts" aside="in the last 30 s">
-      <Scroll label="Hosts">
-        <table>
-          <thead>
-            <tr>
-              <th>Host</th>
-              <th>State</th>
-              {["Active", "Stuck", ...titles].map((title) => (
-                <th key={title} class="number">
-                  {title}
-                </th>
-              ))}
-            </tr>
-          </thead>
-          <tbody>
-            {hosts.map((host) => (
-              <Host key={`${host.instance} ${host.agent}`} host={host} isDurable={isDurable} />
-            ))}
-          </tbody>
-        </table>
-      </Scroll>
+      <Table label="Hosts" columns={["Host", "State", ...numeric("Active", "Stuck", ...titles)]}>
+        {hosts.map((host) => (
+          <Host key={`${host.instance} ${host.agent}`} host={host} isDurable={isDurable} />
+        ))}
+      </Table>
     </Panel>
   );
 }

@@ -5,6 +5,8 @@ import { CRITICAL_ERRORS, type Finding, type Level, type Signals } from "../../o
 import { formatClock, formatDuration, formatRate, formatShare } from "../../observe/format.ts";
 import { linkTo } from "../place.ts";
 
+type Parent<Props> = Props & { readonly children: ComponentChildren };
+
 const WORDS: Readonly<Record<Level, string>> = {
   ok: "healthy",
   warning: "degraded",
@@ -87,22 +89,6 @@ export function Panel({ title, aside, children, class: name = "" }: PanelProps) 
   );
 }
 
-/** Lets wide tables scroll on their own, also by keyboard. */
-export function Scroll({
-  label,
-  children,
-}: {
-  readonly label: string;
-  readonly children: ComponentChildren;
-}) {
-  return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: without it, the keyboard cannot scroll
-    <section class="scroll" tabIndex={0} aria-label={label}>
-      {children}
-    </section>
-  );
-}
-
 export function levelOf({ rate, errors }: Signals): Level {
   if (rate * errors < 0.1 || errors < 0.01) return "ok";
   return errors >= 0.1 ? "critical" : "warning";
@@ -120,14 +106,18 @@ export function SignalCells({ signals }: { readonly signals: Signals }) {
   );
 }
 
+/** An entry of a list of facts. */
+export function Fact({ name, children }: Parent<{ readonly name: string }>) {
+  return (
+    <div>
+      <dt>{name}</dt>
+      <dd>{children}</dd>
+    </div>
+  );
+}
+
 /** Explains what would be shown here, and how to get it. */
-export function Empty({
-  title,
-  children,
-}: {
-  readonly title: string;
-  readonly children: ComponentChildren;
-}) {
+export function Empty({ title, children }: Parent<{ readonly title: string }>) {
   return (
     <div class="empty">
       <h3>{title}</h3>

@@ -2,7 +2,8 @@
 import type { Change } from "../../observe/contract.ts";
 import { formatClock, formatDuration, plural } from "../../observe/format.ts";
 import { useAnswer } from "../answers.ts";
-import { Empty, Panel, Scroll } from "../parts/basics.tsx";
+import { Empty, Panel } from "../parts/basics.tsx";
+import { Table, wide } from "../parts/table.tsx";
 import { endOf } from "../parts/time-bar.tsx";
 import { linkToSubject } from "../place.ts";
 import type { ViewProps } from "./view-props.ts";
@@ -24,7 +25,7 @@ export function Events({ timeline, at, moment }: ViewProps) {
             Since {formatClock(timeline.start)} no node, instance or policy has changed.
           </Empty>
         ) : (
-          <Table changes={shown} at={at} />
+          <Changes changes={shown} at={at} />
         )}
       </Panel>
     </div>
@@ -75,34 +76,24 @@ function Lanes({ changes, timeline, moment }: ViewProps & { readonly changes: re
   );
 }
 
-interface TableProps {
+interface ChangesProps {
   readonly changes: readonly Change[];
   readonly at: number | undefined;
 }
 
-function Table({ changes, at }: TableProps) {
+function Changes({ changes, at }: ChangesProps) {
   return (
-    <Scroll label="Changes">
-      <table>
-        <thead>
-          <tr>
-            <th>Time, UTC</th>
-            <th>Subject</th>
-            <th>Change</th>
-            <th>Seen by</th>
-            <th class="wide">How it spread</th>
-          </tr>
-        </thead>
-        <tbody>
-          {changes
-            .slice(-ROWS_SHOWN)
-            .reverse()
-            .map((change) => (
-              <Row key={`${change.at} ${change.subject} ${change.type}`} change={change} at={at} />
-            ))}
-        </tbody>
-      </table>
-    </Scroll>
+    <Table
+      label="Changes"
+      columns={["Time, UTC", "Subject", "Change", "Seen by", wide("How it spread")]}
+    >
+      {changes
+        .slice(-ROWS_SHOWN)
+        .reverse()
+        .map((change) => (
+          <Row key={`${change.at} ${change.subject} ${change.type}`} change={change} at={at} />
+        ))}
+    </Table>
   );
 }
 

@@ -1,6 +1,5 @@
 /** The nodes, their views of each other, and which hosts own the actors. */
 
-import { useState } from "preact/hooks";
 import type {
   ActorType,
   Nodes as Answer,
@@ -10,7 +9,8 @@ import type {
 } from "../../observe/contract.ts";
 import { formatClock, formatDuration, listNames, plural } from "../../observe/format.ts";
 import { useAnswer } from "../answers.ts";
-import { Panel, Scroll, State } from "../parts/basics.tsx";
+import { Panel, State } from "../parts/basics.tsx";
+import { numeric, Table, useFirstRows } from "../parts/table.tsx";
 import { linkTo } from "../place.ts";
 import type { ViewProps } from "./view-props.ts";
 
@@ -22,7 +22,6 @@ const LEVELS: Readonly<Record<MemberState, Level>> = {
 };
 /** A larger matrix would not fit; identical rows are then shown once. */
 const SQUARE_MAX = 12;
-const ROWS_SHOWN = 50;
 
 /** fra-2 before fra-10. */
 function byName({ name: one }: NodeRow, { name: other }: NodeRow): number {
@@ -63,7 +62,7 @@ export function Nodes({ at, moment }: ViewProps) {
       {actors.map((type) => (
         <Actors key={type.type} type={type} />
       ))}
-      <Table nodes={nodes} />
+      <List nodes={nodes} />
     </div>
   );
 }
@@ -71,121 +70,94 @@ export function Nodes({ at, moment }: ViewProps) {
 function Square({ nodes, views }: Pick<Answer, "nodes" | "views">) {
   const doubtsOf = (observer: string) =>
     views.find(({ agents }) => agents.includes(observer))?.doubts;
+  const subjects = nodes.map(({ name }) => ({ title: name, scope: "col" as const }));
   return (
-    <Scroll label="How the nodes see each other">
-      <table class="square">
-        <thead>
-          <tr>
-            <th>observer ↓ of →</th>
-            {nodes.map(({ name }) => (
-              <th key={name} scope="col">
-                {name}
-              </th>
-            ))}
+    <Table
+      label="How the nodes see each other"
+      class="square"
+      columns={["observer ↓ of →", ...subjects]}
+    >
+      {nodes.map(({ name: observer }) => {
+        const doubts = doubtsOf(observer);
+        return (
+          <tr key={observer}>
+            <th scope="row">{observer}</th>
+            {nodes.map(({ name, revoked }) => {
+              if (doubts === undefined) return <td key={name} class="mute" title="no answer" />;
+              if (name === observer)
+                return (
+                  <td key={name} class="self">
+                    self
+                  </td>
+                );
+              if (revoked)
+                return (
+                  <td key={name} class="warning">
+                    revoked
+                  </td>
+                );
+              const state = doubts.find((doubt) => doubt.name === name)?.state ?? "alive";
+              return (
+                <td key={name} class={LEVELS[state]}>
+                  {state === "alive" ? <span title="alive">·</span> : state}
+                </td>
+              );
+            })}
           </tr>
-        </thead>
-        <tbody>
-          {nodes.map(({ name: observer }) => {
-            const doubts = doubtsOf(observer);
-            return (
-              <tr key={observer}>
-                <th scope="row">{observer}</th>
-                {nodes.map(({ name, revoked }) => {
-                  if (doubts === undefined) return <td key={name} class="mute" title="no answer" />;
-                  if (name === observer)
-                    return (
-                      <td key={name} class="self">
-                        self
-                      </td>
-                    );
-                  if (revoked)
-                    return (
-                      <td key={name} class="warning">
-                        revoked
-                      </td>
-                    );
-                  const state = doubts.find((doubt) => doubt.name === name)?.state ?? "alive";
-                  return (
-                    <td key={name} class={LEVELS[state]}>
-                      {state === "alive" ? <span title="alive">·</span> : state}
-                    </td>
-                  );
-                })}
-              </tr>
-            );
-          })}
-        </tbody>
-      </table>
-    </Scroll>
+        );
+      })}
+    </Table>
   );
 }
 
 function Groups({ views }: Pick<Answer, "views">) {
   return (
-    <Scroll label="Views of the nodes">
-      <table>
-        <tbody>
-          {views.map(({ agents, doubts }) => (
-            <tr key={agents[0]}>
-              <td class="number">
-                <b>{agents.length}</b>
-              </td>
-              <td>{listNames(agents, 5)}</td>
-              <td>
-                {doubts.length === 0
-                  ? "consider all others alive"
-                  : doubts.slice(0, 12).map(({ name, state }) => (
-                      <span key={name} class={`tag ${LEVELS[state]}`}>
-                        {name} {state}
-                      </span>
-                    ))}
-                {doubts.length > 12 && ` and ${doubts.length - 12} more`}
-              </td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </Scroll>
+    <Table label="Views of the nodes">
+      {views.map(({ agents, doubts }) => (
+        <tr key={agents[0]}>
+          <td class="number">
+            <b>{agents.length}</b>
+          </td>
+          <td>{listNames(agents, 5)}</td>
+          <td>
+            {doubts.length === 0
+              ? "consider all others alive"
+              : doubts.slice(0, 12).map(({ name, state }) => (
+                  <span key={name} class={`tag ${LEVELS[state]}`}>
+                    {name} {state}
+                  </span>
+                ))}
+            {doubts.length > 12 && ` and ${doubts.length - 12} more`}
+          </td>
+        </tr>
+      ))}
+    </Table>
   );
 }
 
-const COLUMNS = ["Instances", "Links", "Loop delay", "Certificate"];
+const COLUMNS = [
+  "Node",
+  "State",
+  "Since",
+  "Zone",
+  ...numeric("Instances", "Links", "Loop delay", "Certificate"),
+  "Address",
+  "Version",
+  "Started",
+];
 
-function Table({ nodes }: { readonly nodes: readonly NodeRow[] }) {
-  const [isWhole, setWhole] = useState(false);
+function List({ nodes }: { readonly nodes: readonly NodeRow[] }) {
   const urgency = ({ state }: NodeRow) => ["alive", "left", "suspect", "dead"].indexOf(state);
   const sorted = nodes.toSorted((one, other) => urgency(other) - urgency(one));
+  const { shown, button } = useFirstRows(sorted);
   return (
     <Panel title="Nodes" aside={plural(nodes.length, "node")} class="whole">
-      <Scroll label="Nodes">
-        <table>
-          <thead>
-            <tr>
-              {["Node", "State", "Since", "Zone"].map((title) => (
-                <th key={title}>{title}</th>
-              ))}
-              {COLUMNS.map((title) => (
-                <th key={title} class="number">
-                  {title}
-                </th>
-              ))}
-              {["Address", "Version", "Started"].map((title) => (
-                <th key={title}>{title}</th>
-              ))}
-            </tr>
-          </thead>
-          <tbody>
-            {sorted.slice(0, isWhole ? sorted.length : ROWS_SHOWN).map((node) => (
-              <NodeLine key={node.name} node={node} />
-            ))}
-          </tbody>
-        </table>
-      </Scroll>
-      {sorted.length > ROWS_SHOWN && !isWhole && (
-        <button type="button" class="more" onClick={() => setWhole(true)}>
-          Show all {sorted.length}
-        </button>
-      )}
+      <Table label="Nodes" columns={COLUMNS}>
+        {shown.map((node) => (
+          <NodeLine key={node.name} node={node} />
+        ))}
+      </Table>
+      {button}
     </Panel>
   );
 }
@@ -259,27 +231,18 @@ function Actors({ type: { type, hosts } }: { readonly type: ActorType }) {
             );
           })}
         </svg>
-        <table>
-          <thead>
-            <tr>
-              <th>Host</th>
-              <th class="number">Owns</th>
-              <th class="number">Active</th>
+        <Table columns={["Host", ...numeric("Owns", "Active")]}>
+          {hosts.map(({ agent, instance, share, activations }) => (
+            <tr key={instance}>
+              <td>
+                {agent}
+                <small>{instance}</small>
+              </td>
+              <td class="number">{percent(share)}</td>
+              <td class="number">{activations ?? "–"}</td>
             </tr>
-          </thead>
-          <tbody>
-            {hosts.map(({ agent, instance, share, activations }) => (
-              <tr key={instance}>
-                <td>
-                  {agent}
-                  <small>{instance}</small>
-                </td>
-                <td class="number">{percent(share)}</td>
-                <td class="number">{activations ?? "–"}</td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
+          ))}
+        </Table>
       </div>
     </Panel>
   );

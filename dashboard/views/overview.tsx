@@ -1,17 +1,25 @@
 /** Is the mesh healthy, and if not, why: the verdict, who calls whom, and all services. */
-import { useEffect, useState } from "preact/hooks";
+import { useEffect } from "preact/hooks";
 import type { Overview as Answer, Change, Finding, ServiceRow } from "../../observe/contract.ts";
 import { formatClock, listNames, plural, shortService } from "../../observe/format.ts";
 import { useAnswer } from "../answers.ts";
 import { focus } from "../focus.ts";
-import { Panel, Remedy, Scroll, ServiceState, SignalCells, State } from "../parts/basics.tsx";
+import { Panel, Remedy, ServiceState, SignalCells, State } from "../parts/basics.tsx";
 import { Spark } from "../parts/chart.tsx";
 import { Graph } from "../parts/graph.tsx";
+import { numeric, SIGNAL_COLUMNS, Table, useFirstRows, wide } from "../parts/table.tsx";
 import { endOf } from "../parts/time-bar.tsx";
 import { linkTo, linkToSubject } from "../place.ts";
 import type { ViewProps } from "./view-props.ts";
 
-const ROWS_SHOWN = 50;
+const COLUMNS = [
+  "Service",
+  "State",
+  wide("Requests, errors"),
+  ...SIGNAL_COLUMNS,
+  ...numeric("Instances"),
+  wide("Versions"),
+];
 
 export function Overview({ timeline, at, moment }: ViewProps) {
   const { value: answer } = useAnswer<Answer>("/v1/mesh/overview", at);
@@ -118,21 +126,19 @@ interface LatestProps {
 function Latest({ changes, at }: LatestProps) {
   return (
     <Panel title="Latest changes" aside={<a href={linkTo("events", at)}>all events</a>}>
-      <table class="changes">
-        <tbody>
-          {changes.map((change) => (
-            <tr key={`${change.at} ${change.subject} ${change.type}`}>
-              <td>
-                <time>{formatClock(change.at)}</time>
-              </td>
-              <td>
-                <a href={linkToSubject(change, at)}>{change.subject}</a>
-              </td>
-              <td class={change.level}>{change.type}</td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
+      <Table class="changes">
+        {changes.map((change) => (
+          <tr key={`${change.at} ${change.subject} ${change.type}`}>
+            <td>
+              <time>{formatClock(change.at)}</time>
+            </td>
+            <td>
+              <a href={linkToSubject(change, at)}>{change.subject}</a>
+            </td>
+            <td class={change.level}>{change.type}</td>
+          </tr>
+        ))}
+      </Table>
       {changes.length === 0 && <p class="empty">Nothing has changed in the last ten minutes.</p>}
     </Panel>
   );
@@ -145,40 +151,18 @@ interface ServicesProps {
 }
 
 function Services({ services, at, cursor }: ServicesProps) {
-  const [isWhole, setWhole] = useState(false);
   const sorted = services.toSorted(
     (one, other) => urgencyOf(other) - urgencyOf(one) || other.signals.rate - one.signals.rate,
   );
-  const titles = ["Rate", "Errors", "p50", "p99", "Instances"];
+  const { shown, button } = useFirstRows(sorted);
   return (
     <Panel title="Services" aside={plural(services.length, "service")} class="services">
-      <Scroll label="Services">
-        <table>
-          <thead>
-            <tr>
-              <th>Service</th>
-              <th>State</th>
-              <th class="wide">Requests, errors</th>
-              {titles.map((title) => (
-                <th key={title} class="number">
-                  {title}
-                </th>
-              ))}
-              <th class="wide">Versions</th>
-            </tr>
-          </thead>
-          <tbody>
-            {sorted.slice(0, isWhole ? sorted.length : ROWS_SHOWN).map((service) => (
-              <ServiceLine key={service.key} service={service} at={at} cursor={cursor} />
-            ))}
-          </tbody>
-        </table>
-      </Scroll>
-      {sorted.length > ROWS_SHOWN && !isWhole && (
-        <button type="button" class="more" onClick={() => setWhole(true)}>
-          Show all {sorted.length}
-        </button>
-      )}
+      <Table label="Services" columns={COLUMNS}>
+        {shown.map((service) => (
+          <ServiceLine key={service.key} service={service} at={at} cursor={cursor} />
+        ))}
+      </Table>
+      {button}
     </Panel>
   );
 }

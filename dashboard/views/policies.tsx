@@ -2,11 +2,13 @@
 import type { PolicyDetail, PolicyRow, PolicySignature } from "../../observe/contract.ts";
 import { listNames, plural } from "../../observe/format.ts";
 import { useAnswer } from "../answers.ts";
-import { Copyable, Empty, Panel, Prose, Scroll, SignalCells, State } from "../parts/basics.tsx";
+import { Copyable, Empty, Panel, Prose, SignalCells, State } from "../parts/basics.tsx";
+import { numeric, SIGNAL_COLUMNS, Table, wide } from "../parts/table.tsx";
 import { linkTo } from "../place.ts";
 import type { ViewProps } from "./view-props.ts";
 
 const ROWS_SHOWN = 500;
+const SIGNATURE_COLUMNS = [...numeric("Revision"), "Signer", "Signed, UTC"];
 
 /** `policy`: "KIND/NAMESPACE/NAME", "KIND/NAME" without a namespace, or "" for the list. */
 export function Policies({ at, policy }: ViewProps & { readonly policy: string }) {
@@ -40,34 +42,20 @@ function List({ at }: Pick<ViewProps, "at">) {
             <Copyable text="grapevine policy apply -f FILE" />
           </Empty>
         ) : (
-          <Scroll label="Policies">
-            <table>
-              <thead>
-                <tr>
-                  <th>Name</th>
-                  <th>Kind</th>
-                  <th>Status</th>
-                  <th class="number">Revision</th>
-                  <th>Signer</th>
-                  <th>Signed, UTC</th>
-                </tr>
-              </thead>
-              <tbody>
-                {rows.slice(0, ROWS_SHOWN).map((row) => (
-                  <tr key={pathOf(row)}>
-                    <td>
-                      <a href={linkTo(`policies/${pathOf(row)}`, at)}>{nameOf(row)}</a>
-                    </td>
-                    <td>{row.kind}</td>
-                    <td>
-                      <Status row={row} />
-                    </td>
-                    <SignatureCells signature={row.signature} />
-                  </tr>
-                ))}
-              </tbody>
-            </table>
-          </Scroll>
+          <Table label="Policies" columns={["Name", "Kind", "Status", ...SIGNATURE_COLUMNS]}>
+            {rows.slice(0, ROWS_SHOWN).map((row) => (
+              <tr key={pathOf(row)}>
+                <td>
+                  <a href={linkTo(`policies/${pathOf(row)}`, at)}>{nameOf(row)}</a>
+                </td>
+                <td>{row.kind}</td>
+                <td>
+                  <Status row={row} />
+                </td>
+                <SignatureCells signature={row.signature} />
+              </tr>
+            ))}
+          </Table>
         )}
       </Panel>
     </div>
@@ -142,38 +130,26 @@ function Detail({ at, policy }: Pick<ViewProps, "at"> & { readonly policy: strin
 
 function Rules({ rules, uncounted }: Pick<PolicyDetail, "rules" | "uncounted">) {
   const isDaily = rules.some(({ today }) => today !== null);
+  const columns = isDaily
+    ? ["Rule", "Matches", ...numeric("Requests")]
+    : ["Rule", "Does", ...SIGNAL_COLUMNS];
   return (
     <Panel title="Rules" aside={isDaily ? "since midnight, UTC" : "in the last half minute"}>
-      <Scroll label="Rules">
-        <table class="rules">
-          <thead>
-            <tr>
-              <th>Rule</th>
-              <th>{isDaily ? "Matches" : "Does"}</th>
-              {(isDaily ? ["Requests"] : ["Rate", "Errors", "p50", "p99"]).map((title) => (
-                <th key={title} class="number">
-                  {title}
-                </th>
-              ))}
-            </tr>
-          </thead>
-          <tbody>
-            {rules.map(({ rule, text, signals, today }) => (
-              <tr key={rule}>
-                <td>{rule}</td>
-                <td class="words">{text}</td>
-                {signals !== null ? (
-                  <SignalCells signals={signals} />
-                ) : (
-                  <td class="number" colSpan={isDaily ? 1 : 4}>
-                    {today?.toLocaleString("en") ?? "not counted"}
-                  </td>
-                )}
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </Scroll>
+      <Table label="Rules" class="rules" columns={columns}>
+        {rules.map(({ rule, text, signals, today }) => (
+          <tr key={rule}>
+            <td>{rule}</td>
+            <td class="words">{text}</td>
+            {signals !== null ? (
+              <SignalCells signals={signals} />
+            ) : (
+              <td class="number" colSpan={isDaily ? 1 : 4}>
+                {today?.toLocaleString("en") ?? "not counted"}
+              </td>
+            )}
+          </tr>
+        ))}
+      </Table>
       {uncounted.length > 0 && (
         <p class="note">Requests at {listNames(uncounted)} are not counted.</p>
       )}
@@ -186,43 +162,32 @@ function History({ detail }: { readonly detail: PolicyDetail }) {
   const named = `${kind.toLowerCase()}/${name}${namespace === "" ? "" : ` --namespace ${namespace}`}`;
   return (
     <Panel title="History" aside={plural(versions.length, "version")}>
-      <Scroll label="History">
-        <table>
-          <thead>
-            <tr>
-              <th class="number">Revision</th>
-              <th>Signer</th>
-              <th>Signed, UTC</th>
-              <th>Applied on</th>
-              <th>Change</th>
-              <th class="wide">To return to it</th>
+      <Table
+        label="History"
+        columns={[...SIGNATURE_COLUMNS, "Applied on", "Change", wide("To return to it")]}
+      >
+        {versions.map((version) => {
+          const { hash, revision, acceptedBy, change, state } = version;
+          const isShared = versions.some((one) => one !== version && one.revision === revision);
+          const to = isShared ? hash.slice(0, 8) : revision;
+          return (
+            <tr key={hash}>
+              <SignatureCells signature={version} />
+              <td>{acceptedBy}</td>
+              <td>
+                {change} {state === "conflict" && <span class="tag">conflict</span>}
+              </td>
+              <td class="wide">
+                {state === "current" ? (
+                  <span class="quiet">in force</span>
+                ) : (
+                  <Copyable text={`grapevine policy rollback ${named} --to ${to}`} />
+                )}
+              </td>
             </tr>
-          </thead>
-          <tbody>
-            {versions.map((version) => {
-              const { hash, revision, acceptedBy, change, state } = version;
-              const isShared = versions.some((one) => one !== version && one.revision === revision);
-              const to = isShared ? hash.slice(0, 8) : revision;
-              return (
-                <tr key={hash}>
-                  <SignatureCells signature={version} />
-                  <td>{acceptedBy}</td>
-                  <td>
-                    {change} {state === "conflict" && <span class="tag">conflict</span>}
-                  </td>
-                  <td class="wide">
-                    {state === "current" ? (
-                      <span class="quiet">in force</span>
-                    ) : (
-                      <Copyable text={`grapevine policy rollback ${named} --to ${to}`} />
-                    )}
-                  </td>
-                </tr>
-              );
-            })}
-          </tbody>
-        </table>
-      </Scroll>
+          );
+        })}
+      </Table>
     </Panel>
   );
 }

@@ -17,7 +17,8 @@ import {
   statusText,
 } from "../../observe/format.ts";
 import { useAnswer } from "../answers.ts";
-import { Copyable, Empty, Panel, Prose, State } from "../parts/basics.tsx";
+import { Copyable, Empty, Fact, Panel, Prose, State } from "../parts/basics.tsx";
+import { Table } from "../parts/table.tsx";
 import { durationOf, isBad, networkOf, Waterfall } from "../parts/waterfall.tsx";
 import { linkTo } from "../place.ts";
 import type { ViewProps } from "./view-props.ts";
@@ -175,14 +176,7 @@ function linkToRequest(path: string, service: string, at: number | undefined): s
   return linkTo(`requests/${path}`, at, service);
 }
 
-interface DetailProps {
-  readonly id: string;
-  readonly picked: string | undefined;
-  readonly service: string;
-  readonly at: number | undefined;
-}
-
-function Detail({ id, picked, service, at }: DetailProps) {
+function Detail({ id, picked, service, at }: Omit<RequestsProps, "timeline" | "moment">) {
   const { value: detail, problem } = useAnswer<RequestDetail & Unheard>(
     `/v1/mesh/requests/${id}`,
     undefined,
@@ -250,31 +244,29 @@ function Decision({ hop }: { readonly hop: Hop }) {
       <div class="split">
         <div>
           <h3>Candidates</h3>
-          <table>
-            <tbody>
-              {record.candidates.map((one) => (
-                <tr key={`${one.attempt} ${one.instance} ${one.agent}`}>
-                  <td class="quiet">{one.attempt}</td>
-                  <td>{one.instance}</td>
-                  <td class="quiet">{one.agentName}</td>
-                  <td class={one.verdict === "chosen" ? "taken" : "quiet"}>
-                    {VERDICTS[one.verdict] ?? one.verdict}
-                  </td>
-                </tr>
-              ))}
-              {record.candidates.length === 0 && (
-                <tr>
-                  <td class="quiet">
-                    {record.attempts[0]?.reason === "actor"
-                      ? "None: the request became the call below it."
-                      : record.destination === "mesh"
-                        ? "None is known."
-                        : "None: the destination is outside the mesh."}
-                  </td>
-                </tr>
-              )}
-            </tbody>
-          </table>
+          <Table>
+            {record.candidates.map((one) => (
+              <tr key={`${one.attempt} ${one.instance} ${one.agent}`}>
+                <td class="quiet">{one.attempt}</td>
+                <td>{one.instance}</td>
+                <td class="quiet">{one.agentName}</td>
+                <td class={one.verdict === "chosen" ? "taken" : "quiet"}>
+                  {VERDICTS[one.verdict] ?? one.verdict}
+                </td>
+              </tr>
+            ))}
+            {record.candidates.length === 0 && (
+              <tr>
+                <td class="quiet">
+                  {record.attempts[0]?.reason === "actor"
+                    ? "None: the request became the call below it."
+                    : record.destination === "mesh"
+                      ? "None is known."
+                      : "None: the destination is outside the mesh."}
+                </td>
+              </tr>
+            )}
+          </Table>
         </div>
         <Attempts hop={hop} />
       </div>
@@ -287,54 +279,35 @@ function Attempts({ hop }: { readonly hop: Hop }) {
   return (
     <div>
       <h3>Attempts</h3>
-      <table>
-        <tbody>
-          {record.attempts.map((attempt) => (
-            <tr key={attempt.number}>
-              <td class="quiet">{attempt.number}</td>
-              <td>{attempt.instance || (attempt.reason === "actor" ? "actor" : "outside")}</td>
-              <td class={isBad(attempt) ? "critical" : ""}>
-                {attempt.error ?? (statusText(attempt) || "–")}
-              </td>
-              <td class="quiet">{attempt.reason.replaceAll("_", " ")}</td>
-              <td class="number">
-                {formatDuration(durationOf(attempt, hop))}
-                {networkOf(attempt, hop) !== null && (
-                  <small>{formatDuration(networkOf(attempt, hop))} network</small>
-                )}
-              </td>
-            </tr>
-          ))}
-        </tbody>
-      </table>
+      <Table>
+        {record.attempts.map((attempt) => (
+          <tr key={attempt.number}>
+            <td class="quiet">{attempt.number}</td>
+            <td>{attempt.instance || (attempt.reason === "actor" ? "actor" : "outside")}</td>
+            <td class={isBad(attempt) ? "critical" : ""}>
+              {attempt.error ?? (statusText(attempt) || "–")}
+            </td>
+            <td class="quiet">{attempt.reason.replaceAll("_", " ")}</td>
+            <td class="number">
+              {formatDuration(durationOf(attempt, hop))}
+              {networkOf(attempt, hop) !== null && (
+                <small>{formatDuration(networkOf(attempt, hop))} network</small>
+              )}
+            </td>
+          </tr>
+        ))}
+      </Table>
       <dl class="facts">
-        <div>
-          <dt>Caller</dt>
-          <dd>
-            {shortService(hop.from)} on {hop.agent}
-          </dd>
-        </div>
-        {record.route && (
-          <div>
-            <dt>Route</dt>
-            <dd>{record.route.rule ?? "no rule matched"}</dd>
-          </div>
-        )}
-        <div>
-          <dt>Bytes</dt>
-          <dd>
-            {record.requestBytes} sent, {record.responseBytes} received
-          </dd>
-        </div>
-        <div>
-          <dt>Retries left</dt>
-          <dd>{Math.floor(record.retryTokens)}</dd>
-        </div>
+        <Fact name="Caller">
+          {shortService(hop.from)} on {hop.agent}
+        </Fact>
+        {record.route && <Fact name="Route">{record.route.rule ?? "no rule matched"}</Fact>}
+        <Fact name="Bytes">
+          {record.requestBytes} sent, {record.responseBytes} received
+        </Fact>
+        <Fact name="Retries left">{Math.floor(record.retryTokens)}</Fact>
         {record.notRetried !== null && (
-          <div>
-            <dt>Not retried</dt>
-            <dd>{record.notRetried.replaceAll("_", " ")}</dd>
-          </div>
+          <Fact name="Not retried">{record.notRetried.replaceAll("_", " ")}</Fact>
         )}
       </dl>
     </div>

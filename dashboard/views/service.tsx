@@ -19,16 +19,17 @@ import { useAnswer } from "../answers.ts";
 import { ActorHosts } from "../parts/actor-hosts.tsx";
 import {
   Empty,
+  Fact,
   levelOf,
   Notice,
   Panel,
-  Scroll,
   ServiceState,
   SignalCells,
   State,
 } from "../parts/basics.tsx";
 import { Chart, smooth } from "../parts/chart.tsx";
 import { Methods } from "../parts/methods.tsx";
+import { numeric, SIGNAL_COLUMNS, Table } from "../parts/table.tsx";
 import { linkTo } from "../place.ts";
 import type { ViewProps } from "./view-props.ts";
 
@@ -82,10 +83,9 @@ export function Service({ service, ...shared }: ViewProps & { readonly service: 
         <Panel title="Policies in force">
           <dl class="facts">
             {policies.map(({ name, value }) => (
-              <div key={`${name} ${value}`}>
-                <dt>{name}</dt>
-                <dd>{value}</dd>
-              </div>
+              <Fact key={`${name} ${value}`} name={name}>
+                {value}
+              </Fact>
             ))}
           </dl>
         </Panel>
@@ -136,38 +136,23 @@ function Charts({ detail, timeline, moment }: ViewProps & { readonly detail: Ser
 function Instances({ detail }: { readonly detail: ServiceDetail }) {
   const { instances, sights, callerAgents } = detail;
   const callers = callerAgents.slice(0, CALLERS_SHOWN);
+  const titles = callers.map((caller) => `from ${caller}`);
   return (
     <Panel
       title="Instances, as each caller's agent sees them"
       aside="share of its requests · median latency · errors · breaker"
       class="matrix"
     >
-      <Scroll label="Instances">
-        <table>
-          <thead>
-            <tr>
-              <th>Instance</th>
-              <th>Check</th>
-              <th class="number">All</th>
-              {callers.map((caller) => (
-                <th key={caller} class="number">
-                  from {caller}
-                </th>
-              ))}
-            </tr>
-          </thead>
-          <tbody>
-            {instances.map((instance) => (
-              <InstanceLine
-                key={`${instance.id} ${instance.agent}`}
-                instance={instance}
-                callers={callers}
-                sights={sights}
-              />
-            ))}
-          </tbody>
-        </table>
-      </Scroll>
+      <Table label="Instances" columns={["Instance", "Check", ...numeric("All", ...titles)]}>
+        {instances.map((instance) => (
+          <InstanceLine
+            key={`${instance.id} ${instance.agent}`}
+            instance={instance}
+            callers={callers}
+            sights={sights}
+          />
+        ))}
+      </Table>
       {instances.length === 0 && <Empty title="No instance">No agent offers this service.</Empty>}
     </Panel>
   );
@@ -235,25 +220,11 @@ function Neighbours({ detail: { row, callers, callees }, at }: NeighboursProps) 
   ];
   return (
     <Panel title="Callers and dependencies">
-      <Scroll label="Callers and dependencies">
-        <table>
-          <thead>
-            <tr>
-              <th>Service</th>
-              {["Rate", "Errors", "p50", "p99"].map((title) => (
-                <th key={title} class="number">
-                  {title}
-                </th>
-              ))}
-            </tr>
-          </thead>
-          <tbody>
-            {lines.map(({ word, key, edge }) => (
-              <Neighbour key={`${word} ${key}`} word={word} service={key} edge={edge} at={at} />
-            ))}
-          </tbody>
-        </table>
-      </Scroll>
+      <Table label="Callers and dependencies" columns={["Service", ...SIGNAL_COLUMNS]}>
+        {lines.map(({ word, key, edge }) => (
+          <Neighbour key={`${word} ${key}`} word={word} service={key} edge={edge} at={at} />
+        ))}
+      </Table>
       {callers.length === 0 && <p class="note">No calls to {row.name} in the last 30 s.</p>}
       {callees.length === 0 && <p class="note">{row.name} calls no other service.</p>}
     </Panel>
