@@ -9,6 +9,7 @@ import {
   boolean,
   choice,
   conforms,
+  type Infer,
   integer,
   list,
   problemsIn,
@@ -36,7 +37,7 @@ const ZONES = integer(1);
 const MEMBERSHIP = record(
   {},
   Object.fromEntries(Object.keys(MEMBERSHIP_PRESETS.lan).map((name) => [name, AMOUNT])),
-);
+) as Schema<Readonly<Record<string, number>>>;
 
 const PATH = record(
   { baseUs: AMOUNT, jitterUs: AMOUNT, loss: SHARE, bytesPerSecond: AMOUNT },
@@ -54,55 +55,100 @@ const NETWORK = {
 
 const WORKLOAD = record(
   {
+    /** Services are named s0, s1, …; each node registers this many instances when it starts. */
     services: COUNT,
     instancesPerNode: integer(0, INSTANCES_MAX),
+    /** For the whole mesh. */
     requestsPerSecond: AMOUNT,
+    /** Share of the requests that carry a key. */
     keyed: SHARE,
+    /** Share of the requests that must not run twice. */
     unsafe: SHARE,
   },
   {
+    /** Only the first nodes, up to this number, send requests; all nodes by default. */
     callers: integer(1),
+    /**
+     * In addition, a busy node sends several requests with one key at once, this many times a second.
+     */
     burstsPerSecond: AMOUNT,
+    /** Number of requests per burst; 8 by default. */
     requestsPerBurst: integer(1),
+    /** Actor calls in the whole mesh; 0 by default. */
     callsPerSecond: AMOUNT,
+    /**
+     * The rate limit of a service that some nodes offer, in requests per second for the whole mesh.
+     * Applications send three times as many. No such service by default.
+     */
     limitPerSecond: AMOUNT,
+    /** Its requests arrive this many at a time, more than one instance admits; 1 by default. */
     requestsPerCrowd: integer(1),
+    /** Requests per second for a service that admits only half of the nodes; 0 by default. */
     guardedPerSecond: AMOUNT,
   },
 );
 
+/** Applications exchange bytes with their agents over simulated sockets. */
 const WIRE = record({
+  /** What the services s0, s1, … speak, in turn. */
   protocols: list(choice(...SERVICE_PROTOCOLS), { min: 1 }),
+  /** Share of the requests that callers send in HTTP/2, unless their service speaks "tcp". */
   http2: SHARE,
+  /** Share of the requests with each of the quirks in sim/wire/applications.ts. */
   quirks: SHARE,
+  /** What the kernel buffers for each direction of a connection. */
   bufferBytes: integer(1_024),
 });
 
-function planSchema(nodes: number, zones: number): Schema {
+function planSchema(nodes: number, zones: number) {
   const zoneDelayUs = list(list(AMOUNT, { min: zones }), { min: zones });
+  /**
+   * "power": off. "pause": does not run. "cut": no path to other nodes. "deaf": receives packets, but
+   * its own are lost.
+   */
   const how = choice("power", "pause", "cut", "deaf");
   const required = {
-    version: anything,
+    version: anything as Schema<number>,
     seed: COUNT,
     profile: string,
     nodes: NODES,
     zones: ZONES,
+    /** Nodes start one after another over this time; 0 starts all at once. */
     joinMs: COUNT,
+    /** How long faults are injected. */
     virtualMs: COUNT,
+    /** How long the mesh may take to converge afterwards. */
     convergeMs: COUNT,
-    preset: choice(...Object.keys(MEMBERSHIP_PRESETS)),
+    preset: choice(...(Object.keys(MEMBERSHIP_PRESETS) as (keyof typeof MEMBERSHIP_PRESETS)[])),
+    /** Parameters of the failure detector that differ from the preset. */
     membership: MEMBERSHIP,
+    /** If false, documents spread by anti-entropy alone. */
     push: boolean,
     leaseMs: integer(LEASE_MS_MIN),
     network: record(NETWORK, { zoneDelayUs }),
+    /** Maximum initial error of the wall clocks and drift of the monotonic clocks. */
     clockOffsetMs: COUNT,
     clockDriftPpm: integer(0, DRIFT_PPM_MAX),
     workload: WORKLOAD,
     events: list(eventSchema({ nodes, zones })),
   };
-  const broken = list(record({ node: integer(0, nodes - 1), how }));
-  return record(required, { isFormed: boolean, wire: WIRE, broken });
+  return record(required, {
+    /**
+     * If true, all nodes know each other from the start, and `joinMs` is the time to connect. False
+     * by default.
+     */
+    isFormed: boolean,
+    /** Without it, applications use memory ends, above HTTP. */
+    wire: WIRE,
+    /**
+     * Machines that stay broken when all other faults are healed; the other nodes must still
+     * converge.
+     */
+    broken: list(record({ node: integer(0, nodes - 1), how })),
+  });
 }
+
+export type Plan = Infer<ReturnType<typeof planSchema>>;
 
 /** The reason why a value is not a valid plan; undefined if it is. */
 export function validatePlan(value: unknown): string | undefined {
