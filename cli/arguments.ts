@@ -4,14 +4,15 @@
  */
 import { parseArgs } from "node:util";
 import { closest } from "../core/schema/closest.ts";
-import { type Command, type Flag, FlagReader, flagsOf, usageError } from "./command.ts";
+import {
+  type Arguments,
+  type Command,
+  type Flag,
+  FlagReader,
+  flagsOf,
+  usageError,
+} from "./command.ts";
 import { usageLine } from "./help.ts";
-
-export interface Arguments {
-  readonly values: FlagReader;
-  readonly positionals: readonly string[];
-  readonly program: readonly string[];
-}
 
 /** Throws GrapevineError `usage`. With --help, nothing else is checked. */
 export function readArguments(command: Command, args: readonly string[]): Arguments {

@@ -57,14 +57,17 @@ export function defineCommand(
   return { positionals: [], flags: [], ...command };
 }
 
-/** One parsed invocation of a command. */
-export interface Call {
-  readonly terminal: Terminal;
-  readonly json: boolean;
+export interface Arguments {
+  readonly values: FlagReader;
   readonly positionals: readonly string[];
   /** The words after "--". */
   readonly program: readonly string[];
-  readonly values: FlagReader;
+}
+
+/** One parsed invocation of a command. */
+export interface Call extends Arguments {
+  readonly terminal: Terminal;
+  readonly json: boolean;
   /** The local agent, found by --socket, GRAPEVINE_SOCKET or the default paths. */
   agent(): AgentClient;
 }

@@ -6,6 +6,7 @@
  * process.
  */
 import { hash } from "node:crypto";
+import type { Timer } from "../core/seams.ts";
 import type { AsyncRuntime, Environment } from "./async-runtime.ts";
 
 type Patched = Record<string, unknown>;
@@ -25,8 +26,8 @@ const FORBIDDEN: readonly (readonly [object, string, Stand | undefined])[] = [
   [process, "uptime", never],
   [globalThis, "setTimeout", (present, args) => startTimer(present, args, false)],
   [globalThis, "setInterval", (present, args) => startTimer(present, args, true)],
-  [globalThis, "clearTimeout", (_present, [timer]) => (timer as SimTimer | undefined)?.cancel()],
-  [globalThis, "clearInterval", (_present, [timer]) => (timer as SimTimer | undefined)?.cancel()],
+  [globalThis, "clearTimeout", (_present, [timer]) => (timer as Timer | undefined)?.cancel()],
+  [globalThis, "clearInterval", (_present, [timer]) => (timer as Timer | undefined)?.cancel()],
   [globalThis, "setImmediate", never],
   [globalThis, "queueMicrotask", (_present, [task]) => realQueueMicrotask(task as () => void)],
   [process, "nextTick", (_present, args) => Reflect.apply(realNextTick, process, args)],
@@ -108,15 +109,11 @@ export const runtime: AsyncRuntime = {
  */
 const drainMicrotasks = Reflect.get(process, "_tickCallback") as () => void;
 
-interface SimTimer {
-  cancel(): void;
-}
-
 function startTimer(
   environment: Environment,
   [callback, ms, ...rest]: readonly unknown[],
   isRepeated: boolean,
-): SimTimer {
+): Timer {
   const pauseMs = typeof ms === "number" ? ms : 0;
   const run = () => {
     if (isRepeated) timer = environment.after(pauseMs, run);

@@ -14,7 +14,6 @@ import type { DecisionRecord } from "../core/record.ts";
 import type { BreakerState, RoutingPolicies } from "../core/router/policy.ts";
 import type {
   Clock,
-  CloseReason,
   ControlTransport,
   LinkTransport,
   Random,
@@ -25,10 +24,10 @@ import type { AcceptStream } from "../core/stream/carrier.ts";
 import type { Propagation } from "../core/trace.ts";
 import type { NodeId, ServiceKey } from "../core/types.ts";
 import type { InstanceView, LocalInstance, MeshView } from "../core/view.ts";
+import type { ControlLoopListener } from "../membership/control-loop.ts";
 import type { MembershipConfig } from "../membership/detector/config.ts";
-import type { MemberEvent } from "../membership/detector/membership.ts";
 import type { Registry } from "../membership/detector/registry.ts";
-import type { DirectoryConfig, DirectoryReport } from "../membership/directory/directory.ts";
+import type { DirectoryConfig } from "../membership/directory/directory.ts";
 import type { OwnerCheck } from "../membership/directory/document-codec.ts";
 import type { StatementReader } from "../membership/directory/statement-reader.ts";
 import type { RevocationExchange } from "../membership/revocations/exchange.ts";
@@ -139,13 +138,14 @@ export interface KnownPeer {
   readonly bind: string;
 }
 
-export interface NodeListener {
+export interface NodeListener
+  extends Pick<
+    ControlLoopListener,
+    "onMemberEvent" | "onDocument" | "onRefused" | "onDirectoryReport" | "onDialed"
+  > {
   /** Omit it if views are not followed: they are then built on demand only. */
   onView?(view: MeshView, former: MeshView): void;
-  onMemberEvent(event: MemberEvent): void;
   onLinkEvent(event: LinkEvent): void;
-  /** A directory statement to persist for the next start. */
-  onDocument(owner: NodeId, message: Uint8Array, part: number): void;
   /** A policy or document of the stored state is no longer needed. */
   onObsolete?(message: Uint8Array): void;
   /** Routes and other policies have changed. */
@@ -154,10 +154,6 @@ export interface NodeListener {
   onPolicy?(hash: string, message: Uint8Array | undefined): void;
   /** Certificates were revoked: connections must be checked again. */
   onRevocations?(): void;
-  onRefused(peer: NodeId, why: string): void;
-  onDirectoryReport(report: DirectoryReport): void;
-  /** The result of dialling an address: `failure` is undefined if it connected. */
-  onDialed(address: string, failure: CloseReason | undefined): void;
   onRecord(record: DecisionRecord): void;
   /** An AccessPolicy has admitted or refused an attempt at this node's instances or actors. */
   onAccess?(report: AccessReport): void;

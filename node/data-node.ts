@@ -17,7 +17,7 @@ import { CallChains } from "../core/router/call-chains.ts";
 import type { RoutingPolicies } from "../core/router/policy.ts";
 import { Requests, type RequestsSnapshot } from "../core/router/requests.ts";
 import { Services } from "../core/router/services.ts";
-import type { Clock, LinkTransport, Random } from "../core/seams.ts";
+import type { Random } from "../core/seams.ts";
 import type { AcceptStream } from "../core/stream/carrier.ts";
 import { Loopback } from "../core/stream/loopback.ts";
 import { Callers } from "../core/trust/callers.ts";
@@ -36,26 +36,24 @@ import { Residency } from "../policies/privacy/residency.ts";
 import { createRoutingPolicies } from "../policies/routing.ts";
 import { SettingsTable } from "../policies/services/settings.ts";
 import { acceptActorRequests } from "./actor-entrance.ts";
-import type { NodeListener, NodeSettings } from "./contract.ts";
+import type { NodeListener, NodeSeams, NodeSettings } from "./contract.ts";
 import { InFlight } from "./in-flight.ts";
 import { Lapses, type LocalHealth } from "./lapses.ts";
 import { inFlightOf, sharersOf } from "./limit-shares.ts";
 
-export interface DataNodeOptions<Instance extends LocalInstance> {
+export interface DataNodeOptions<Instance extends LocalInstance>
+  extends Pick<
+    NodeSeams<Instance>,
+    "clock" | "random" | "links" | "flushSoon" | "findInstance" | "serve"
+  > {
   /** Says which portion of a limit this agent may use. */
   readonly exchange: LimitPortions;
   /** Set if several threads of this agent enforce the limits together. */
   readonly shared: SharedNumbers | undefined;
   readonly settings: DataNodeSettings;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly links: LinkTransport;
   readonly linkConfig?: Partial<LinkConfig> | undefined;
-  readonly flushSoon: (callback: () => void) => void;
   readonly view: () => MeshView;
-  readonly findInstance: (service: ServiceKey, id: string) => Instance | undefined;
   readonly healthOf?: ((service: ServiceKey, id: string) => LocalHealth) | undefined;
-  readonly serve: (gate: Entrance<Instance>) => AcceptStream;
   readonly policies?: ((random: Random) => RoutingPolicies) | undefined;
   /** Answers calls from peers, and those that this node makes for HTTP requests to actors. */
   readonly onCall: OnCall;

@@ -203,18 +203,23 @@ export interface ServiceDetail {
   readonly findings: readonly Finding[];
 }
 
-export interface NodeRow {
+/** What the view of any agent says about a node. */
+export interface NodeFacts {
   readonly name: string;
   readonly zone: string;
   readonly version: string;
   readonly bind: string;
   readonly state: MemberState;
-  /** Its certificate was revoked, which is why its state is "dead". */
+  /** A revoked node counts as dead at once, because all others refuse it. */
   readonly revoked: boolean;
   readonly leaving: boolean;
   readonly maintenance: boolean;
+  /** Unix milliseconds. */
   readonly since: number;
   readonly startedAt: number;
+}
+
+export interface NodeRow extends NodeFacts {
   readonly instances: number;
   /** Null where the node does not answer. */
   readonly links: number | null;

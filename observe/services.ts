@@ -3,7 +3,7 @@ import {
   CRITICAL_ERRORS,
   type InstanceRow,
   type Level,
-  type ServiceKind,
+  type ServiceRow,
   type Signals,
 } from "./contract.ts";
 import { shortService } from "./format.ts";
@@ -37,13 +37,8 @@ export interface JudgedInstance extends InstanceRow {
   readonly latencyMs: number | null;
 }
 
-export interface JudgedService {
-  readonly key: string;
-  readonly name: string;
-  readonly kind: ServiceKind;
+export interface JudgedService extends Omit<ServiceRow, "instances" | "trend" | "errorTrend"> {
   readonly protocol: string;
-  readonly level: Level;
-  readonly passesOn: string | null;
   /** As its callers see it, wherever its routes send them. */
   readonly signals: Signals;
   /** The requests that were meant for its own instances. */

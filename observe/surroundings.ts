@@ -4,40 +4,25 @@
  */
 import type { MemberState, NodeId } from "../core/types.ts";
 import type { InstanceView, MemberView, MeshView } from "../core/view.ts";
-import type { InstanceState } from "./contract.ts";
+import type { InstanceState, NodeFacts } from "./contract.ts";
 import type { ReportedEvent } from "./report.ts";
 import type { GoneInstance } from "./roster.ts";
 
 /** An instance with a check fails until its first success. */
 const STARTING_MS = 10_000;
 
-export interface KnownNode {
+export interface KnownNode extends NodeFacts {
   readonly id: NodeId;
-  readonly name: string;
-  readonly zone: string;
-  readonly version: string;
-  readonly bind: string;
   readonly link: string;
-  readonly state: MemberState;
-  /** A revoked node counts as dead at once, because all others refuse it. */
-  readonly revoked: boolean;
-  readonly leaving: boolean;
-  readonly maintenance: boolean;
   readonly self: boolean;
-  /** Unix milliseconds. */
-  readonly since: number;
-  readonly startedAt: number;
 }
 
-export interface KnownInstance {
-  readonly id: string;
+export interface KnownInstance
+  extends Pick<
+    InstanceView,
+    "id" | "zone" | "region" | "version" | "address" | "ports" | "weight"
+  > {
   readonly agent: string;
-  readonly zone: string;
-  readonly region: string;
-  readonly version: string;
-  readonly address: string;
-  readonly ports: readonly number[];
-  readonly weight: number;
   readonly state: InstanceState;
   readonly conflict: boolean;
   readonly isStarting: boolean;

@@ -41,21 +41,16 @@ export interface CheckShape {
   readonly checkedAgoMs: number | null;
 }
 
-export interface InstanceShape extends MaintenanceShape {
+type Offered = "id" | "address" | "version" | "weight" | "tags" | "health";
+
+export interface InstanceShape
+  extends MaintenanceShape,
+    Pick<InstanceView, Offered | "zone" | "conflict"> {
   /** The service that registered it, if a selector has added it to this one. */
   readonly registeredAs?: ServiceKey;
-  readonly id: string;
   readonly agent: string;
-  readonly address: string;
-  readonly version: string;
-  readonly weight: number;
-  readonly tags: Readonly<Record<string, string>>;
-  readonly health: InstanceView["health"];
   readonly ageMs: number;
   readonly breaker: BreakerState;
-  readonly zone: string;
-  /** True if another agent registered the same id and takes precedence. */
-  readonly conflict: boolean;
   /** Present on local instances that have a check. */
   readonly check?: CheckShape;
 }
@@ -72,17 +67,10 @@ export interface ServiceShape {
   readonly instances: readonly InstanceShape[];
 }
 
-export interface LocalInstanceShape {
+export interface LocalInstanceShape extends Pick<InstanceView, Offered | "protocol"> {
   readonly namespace: string;
   readonly name: string;
-  readonly id: string;
-  readonly protocol: ServiceView["protocol"];
-  readonly address: string;
   readonly ports: readonly { readonly servicePort: number; readonly address: string }[];
-  readonly version: string;
-  readonly weight: number;
-  readonly tags: Readonly<Record<string, string>>;
-  readonly health: InstanceView["health"];
   readonly origin: "api" | "config" | "platform";
   readonly ageMs: number;
   readonly leaseMs?: number;

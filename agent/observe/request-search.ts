@@ -9,6 +9,7 @@ import {
   findRequests,
   type RequestQuestion,
   type RequestReport,
+  type RequestsQuestion,
   readRequestQuestion,
 } from "../../observe/request-report.ts";
 import { nameOfMember } from "../../observe/surroundings.ts";
@@ -21,13 +22,7 @@ const ROWS_SHOWN_MAX = 200;
 const ROWS_ASKED = 1_000;
 const ROWS_EACH_MIN = 10;
 
-export interface RequestFilter {
-  /** "NAMESPACE/NAME", or "" for all services. */
-  readonly service: string;
-  readonly isNotable: boolean;
-  /** Unix milliseconds. */
-  readonly before: number;
-}
+export type RequestFilter = Omit<RequestsQuestion, "kind" | "count">;
 
 export interface RequestSearchOptions {
   readonly queries: Queries;

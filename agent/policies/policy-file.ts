@@ -5,6 +5,7 @@
 
 import type { PolicyObject } from "../../core/policy.ts";
 import type { Path, Problem } from "../../core/schema/problem.ts";
+import type { Field } from "../../policies/documents/fields.ts";
 import {
   classifyForeign,
   type ForeignObject,
@@ -29,11 +30,6 @@ export interface PolicyFile {
   readonly skipped: readonly string[];
   /** The kind of each object or annotation that would be refused without `skipKinds`. */
   readonly unenforced: readonly string[];
-}
-
-interface Item {
-  readonly value: unknown;
-  readonly path: Path;
 }
 
 /** Takes a document that has neither `kind` nor `apiVersion`, and returns its mistakes. */
@@ -84,7 +80,7 @@ class PolicyFileReader implements PolicyFile {
     this.notices = [...yaml.warnings];
   }
 
-  read(document: YamlDocument, { value: input, path }: Item): void {
+  read(document: YamlDocument, { value: input, path }: Field): void {
     const placeOf = (inner: Path, isName = false) => document.placeOf([...path, ...inner], isName);
     const describe = (fault: Problem) => document.describe(fault, path);
     const { kind, apiVersion } = input as Partial<Record<string, unknown>>;
@@ -140,7 +136,7 @@ export function checkObject(input: unknown, isDeletion = false) {
 }
 
 /** Takes apart arrays and lists, such as the `List` of kubectl and the `HTTPRouteList` of an API server. */
-function itemsOf({ value, path }: Item): readonly Item[] {
+function itemsOf({ value, path }: Field): readonly Field[] {
   if (value === null || value === undefined) return [];
   const { kind, items } = value as { readonly kind?: unknown; readonly items?: unknown };
   if (

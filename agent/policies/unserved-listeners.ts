@@ -15,11 +15,7 @@ import type { GatewayAgent } from "./administration.ts";
 import { readersOf } from "./secrets.ts";
 import { titleOf } from "./submitted.ts";
 
-interface Outage {
-  readonly title: string;
-  readonly reason: string;
-  readonly remedy: string;
-}
+type Outage = Pick<Finding, "title" | "reason" | "remedy">;
 
 const indexes = new WeakMap<readonly PolicyDocument[], PolicyIndex>();
 

@@ -5,8 +5,10 @@
 import { encode } from "../../core/codec.ts";
 import { serviceKey } from "../../core/names.ts";
 import type { InstanceHealth, Millis, ServiceKey } from "../../core/types.ts";
+import type { LocalInstance } from "../../core/view.ts";
 import type { InstanceEntry } from "../../membership/directory/document.ts";
 import { shardOf } from "../../membership/directory/document-codec.ts";
+import type { Occupant } from "./capacity.ts";
 import type { CheckStatus } from "./checks/check-state.ts";
 import type { CheckSpec, RegisteredPort, Registration } from "./registration.ts";
 import { describeAddress } from "./registration.ts";
@@ -33,22 +35,13 @@ export interface RegisteredInstance {
 }
 
 /** The data path's view of an instance; the same object until the registration changes. */
-export interface ServedInstance {
-  readonly service: ServiceKey;
-  readonly id: string;
-  readonly protocol: InstanceEntry["protocol"];
-  /** Service ports. */
-  readonly ports: readonly number[];
-}
+export type ServedInstance = LocalInstance;
 
-export interface Row {
+export interface Row extends Occupant {
   /** "namespace/name/id". */
   readonly key: string;
   readonly id: string;
   readonly registration: Registration;
-  readonly entry: InstanceEntry;
-  readonly entryBytes: number;
-  readonly shard: number;
   readonly origin: Origin;
   readonly since: Millis;
   readonly served: ServedInstance;

@@ -7,7 +7,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { sortedRecord } from "../../core/collections/maps.ts";
-import { missing } from "../../sim/coverage.ts";
+import { type Covered, missing } from "../../sim/coverage.ts";
 import { drawPlan, type ProfileChoice } from "../../sim/plans/profiles.ts";
 import type { FarmResult, FarmTask } from "./worker.ts";
 
@@ -37,14 +37,12 @@ export interface FarmFailure {
   readonly plan: string;
 }
 
-export interface FarmSummary {
+export interface FarmSummary extends Covered {
   readonly seeds: number;
   readonly skipped: number;
   readonly wallMs: number;
   readonly virtualHours: number;
   readonly events: number;
-  readonly faults: Readonly<Record<string, number>>;
-  readonly marks: Readonly<Record<string, number>>;
   /** How often each invariant had something to judge. */
   readonly judged: Readonly<Record<string, number>>;
   /** Everything that should occur in a farm of all profiles but did not. */

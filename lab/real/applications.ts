@@ -5,6 +5,7 @@
  */
 import * as http from "node:http";
 import type { ApplicationMode } from "../../sim/node/application.ts";
+import type { TraceEventOf } from "../../sim/trace.ts";
 import {
   type Content,
   type Payload,
@@ -20,15 +21,7 @@ const SERVICE_MS = 2;
 const SLOW_MS = 3_000;
 const FAILED = 503;
 
-export interface Execution {
-  readonly node: number;
-  readonly request: string;
-  /** namespace/service/id */
-  readonly instance: string;
-  /** As in the trace. */
-  readonly status: number;
-  readonly flaw: string;
-}
+export type Execution = Omit<TraceEventOf<"executed">, "at" | "kind">;
 
 /** A complete request starts to take effect. */
 export type OnExecuted = (executed: Execution) => void;

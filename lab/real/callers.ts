@@ -5,6 +5,7 @@
  */
 import * as http from "node:http";
 import type { Plan } from "../../sim/plans/plan.ts";
+import type { TraceEventOf } from "../../sim/trace.ts";
 import {
   methodOf,
   PayloadReader,
@@ -19,13 +20,7 @@ import type { Journal } from "./journal.ts";
 
 const GIVE_UP_MS = 10_000;
 
-interface Ending {
-  readonly status: number;
-  /** "" if a response was received. */
-  readonly error: string;
-  /** As in the trace. */
-  readonly flaw: string;
-}
+type Ending = Pick<TraceEventOf<"outcome">, "status" | "error" | "flaw">;
 
 export class Callers {
   readonly counts = { sent: 0, answered: 0, failed: 0 };

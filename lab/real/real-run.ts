@@ -11,12 +11,11 @@ import { setTimeout as delay } from "node:timers/promises";
 import { sortedRecord } from "../../core/collections/maps.ts";
 import type { NodeId } from "../../core/types.ts";
 import { CHECKERS } from "../../sim/checkers/all.ts";
-import type { Violation } from "../../sim/checkers/checker.ts";
 import { Panel } from "../../sim/checkers/panel.ts";
 import { Measures } from "../../sim/measures.ts";
 import { Paths } from "../../sim/network/paths.ts";
 import { type Plan, zoneOf } from "../../sim/plans/plan.ts";
-import { checkContext } from "../../sim/simulation.ts";
+import { checkContext, type Report } from "../../sim/simulation.ts";
 import type { TraceEvent } from "../../sim/trace.ts";
 import { furnished } from "../../sim/workload/requests.ts";
 import { createAuthority } from "../../transport/identity/authority.ts";
@@ -32,14 +31,10 @@ import { Observer } from "./observer.ts";
 import { Registrations } from "./registrations.ts";
 import { Relay } from "./relay.ts";
 
-export interface RealReport {
-  readonly wallMs: number;
-  readonly faults: Readonly<Record<string, number>>;
-  readonly violations: readonly Violation[];
+export interface RealReport
+  extends Pick<Report, "wallMs" | "faults" | "violations" | "marks" | "metrics"> {
   /** The checkers that judged the run. */
   readonly judged: readonly string[];
-  readonly marks: Readonly<Record<string, number>>;
-  readonly metrics: Readonly<Record<string, number>>;
 }
 
 export interface RealOptions {

@@ -7,9 +7,9 @@ import type { Signer } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import type { Hearsay } from "./hearsay.ts";
 import { type MemberEvents, whyOf } from "./member-events.ts";
-import { ABSENT, type DEAD, type Members, type Rank, SUSPECT } from "./members.ts";
+import { ABSENT, type DEAD, type Rank, SUSPECT } from "./members.ts";
 import type { MembershipOutput } from "./output.ts";
-import type { Peers } from "./peers.ts";
+import type { Shared } from "./parts.ts";
 import {
   type Accusation,
   type Announcement,
@@ -19,8 +19,6 @@ import {
   signAccusation,
   type Verdict,
 } from "./records.ts";
-import type { Rumours } from "./rumours.ts";
-import type { Suspicions } from "./suspicion.ts";
 
 /**
  * In larger clusters, announcements of new members are sent fewer times: many join at once, and
@@ -28,12 +26,8 @@ import type { Suspicions } from "./suspicion.ts";
  */
 const FULL_SPREAD_MEMBERS_MAX = 64;
 
-export interface BeliefParts {
+export interface BeliefParts extends Pick<Shared, "members" | "suspicions" | "peers" | "rumours"> {
   readonly signer: Signer;
-  readonly members: Members;
-  readonly suspicions: Suspicions;
-  readonly peers: Peers;
-  readonly rumours: Rumours;
   readonly hearsay: Hearsay;
   readonly events: MemberEvents;
 }

@@ -7,14 +7,13 @@
  */
 
 import { makeRoom } from "../../core/collections/maps.ts";
-import type { CloseReason, Random } from "../../core/seams.ts";
+import type { CloseReason } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
 import { backoffMs } from "./backoff.ts";
-import type { MembershipConfig } from "./config.ts";
-import { DEAD, type Members } from "./members.ts";
-import type { Observers } from "./observers.ts";
+import { DEAD } from "./members.ts";
 import type { MembershipOutput } from "./output.ts";
-import type { Peer, Peers } from "./peers.ts";
+import type { Shared } from "./parts.ts";
+import type { Peer } from "./peers.ts";
 import { Seeds } from "./seeds.ts";
 
 const MAINTAIN_MS = 1_000;
@@ -53,15 +52,11 @@ interface Dial {
   readonly startedAt: Millis;
 }
 
-export interface ConnectionParts {
-  readonly config: MembershipConfig;
-  readonly random: Random;
+export interface ConnectionParts
+  extends Pick<Shared, "config" | "random" | "members" | "observers" | "peers"> {
   readonly self: NodeId;
   readonly selfSlot: number;
   readonly ownBind: () => string;
-  readonly members: Members;
-  readonly observers: Observers;
-  readonly peers: Peers;
 }
 
 export class Connections {

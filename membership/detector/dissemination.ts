@@ -1,31 +1,19 @@
-/**
- * How news leaves this node: rumours piggybacked on probes and answers, pushes to a few random
- * peers soon after something new arrives, corrections to peers that send outdated records, and
- * notices to accused peers so that they can refute. Corrections and notices are rate-limited per
- * peer; otherwise two nodes that believe each other dead would exchange them ever faster.
- */
-import type { Random } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
-import { type MembershipConfig, sendsMax } from "./config.ts";
+import { sendsMax } from "./config.ts";
 import type { Ledger, Via } from "./ledger.ts";
-import type { Members } from "./members.ts";
 import type { MembershipOutput, PacketVerdict } from "./output.ts";
 import { encodeMemberPacket, type MemberPacket, type RecordBytes } from "./packets.ts";
-import type { Peer, Peers } from "./peers.ts";
-import { PIGGYBACK_BYTES_MAX, PUSH_BYTES_MAX, type Rumours } from "./rumours.ts";
+import type { Shared } from "./parts.ts";
+import type { Peer } from "./peers.ts";
+import { PIGGYBACK_BYTES_MAX, PUSH_BYTES_MAX } from "./rumours.ts";
 
 /** Minimum interval between notices to a member believed suspect or dead. */
 const NOTICE_INTERVAL_MS = 500;
 /** Corrections of outdated records per peer and second: enough to converge, too few for a storm. */
 const CORRECTIONS_PER_SECOND = 32;
 
-export interface DisseminationParts {
-  readonly config: MembershipConfig;
-  readonly random: Random;
-  readonly members: Members;
-  readonly peers: Peers;
-  readonly rumours: Rumours;
-  readonly doubts: Rumours;
+export interface DisseminationParts
+  extends Pick<Shared, "config" | "random" | "members" | "peers" | "rumours" | "doubts"> {
   readonly ledger: Ledger;
 }
 

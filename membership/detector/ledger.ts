@@ -7,17 +7,14 @@
  */
 import type { Signer, Verifier } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
-import type { Awareness } from "./awareness.ts";
 import { Beliefs, deathReportKey } from "./beliefs.ts";
-import type { MembershipConfig } from "./config.ts";
 import { sendsMax, suspicionBounds } from "./config.ts";
 import { Hearsay } from "./hearsay.ts";
 import { MemberEvents } from "./member-events.ts";
-import { DEAD, type Members, SUSPECT } from "./members.ts";
-import type { Observers } from "./observers.ts";
+import { DEAD, SUSPECT } from "./members.ts";
 import type { MemberEvent, MembershipOutput } from "./output.ts";
 import type { OwnAnnouncement } from "./own.ts";
-import type { Peers } from "./peers.ts";
+import type { Shared } from "./parts.ts";
 import {
   type Accusation,
   type Announcement,
@@ -28,8 +25,6 @@ import {
   type SignedRecord,
 } from "./records.ts";
 import { Refutation } from "./refutation.ts";
-import type { Rumours } from "./rumours.ts";
-import type { Suspicions } from "./suspicion.ts";
 import { Waiting } from "./waiting.ts";
 
 /** How a record arrived. "doubt" is an old death that another node received in a sync. */
@@ -42,17 +37,13 @@ export type Ingested = "news" | "known" | "stale" | "malformed" | "forged" | "fu
  */
 const JUST_LEARNED_MS = 200;
 
-export interface LedgerParts {
-  readonly config: MembershipConfig;
+export interface LedgerParts
+  extends Pick<
+    Shared,
+    "config" | "members" | "observers" | "suspicions" | "peers" | "awareness" | "rumours" | "doubts"
+  > {
   readonly signer: Signer;
   readonly verifier: Verifier;
-  readonly members: Members;
-  readonly observers: Observers;
-  readonly suspicions: Suspicions;
-  readonly peers: Peers;
-  readonly awareness: Awareness;
-  readonly rumours: Rumours;
-  readonly doubts: Rumours;
   readonly own: OwnAnnouncement;
   /** Whether this node has seen a valid certificate of the identity. */
   readonly isCertified: (peer: NodeId) => boolean;

@@ -1,18 +1,16 @@
 /** The member table as the rest of the node sees it. */
-import type { MemberState, Millis, NodeId } from "../../core/types.ts";
+import type { NodeId } from "../../core/types.ts";
+import type { MemberView } from "../../core/view.ts";
 import { ABSENT, DEAD, FORGOTTEN, type Members } from "./members.ts";
 import type { Suspicions } from "./suspicion.ts";
 
-export interface MemberRow {
-  readonly id: NodeId;
-  readonly state: MemberState;
-  readonly leaving: boolean;
-  readonly self: boolean;
-  readonly epoch: number;
-  readonly incarnation: number;
+export interface MemberRow
+  extends Pick<
+    MemberView,
+    "id" | "state" | "leaving" | "self" | "epoch" | "incarnation" | "since"
+  > {
   /** HOST:PORT of the control plane. */
   readonly bind: string;
-  readonly since: Millis;
   /** The accuser; empty unless the member is suspect, dead or forgotten. */
   readonly accuser: NodeId | "";
   readonly basis: string;

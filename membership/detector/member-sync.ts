@@ -1,15 +1,5 @@
-/**
- * Synchronizes member tables (anti-entropy): on connecting, every few seconds with a random
- * neighbour, and soon after a sync that brought much news. The initiator sends the digests of its
- * 256 buckets; the peer answers with pages of the buckets that differ; the initiator merges them
- * and returns what it knows better. Syncing equal tables costs one kilobyte. Pages are bounded and
- * requested one at a time, so a new member fetches a large table without ever delaying a probe.
- */
-import type { Random } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
-import type { MembershipConfig } from "./config.ts";
 import type { Ingested, Ledger } from "./ledger.ts";
-import type { Members } from "./members.ts";
 import type { MembershipOutput } from "./output.ts";
 import {
   BUCKETS,
@@ -17,7 +7,7 @@ import {
   RECORDS_PER_PACKET_MAX,
   type RecordBytes,
 } from "./packets.ts";
-import type { Peers } from "./peers.ts";
+import type { Shared } from "./parts.ts";
 import { compareLives, type SignedRecord } from "./records.ts";
 
 const PAGE_BYTES_MAX = 48 * 1_024;
@@ -31,11 +21,7 @@ const SOON_MS = 500;
  */
 const CONNECT_PAUSE_MS = 250;
 
-export interface SyncParts {
-  readonly config: MembershipConfig;
-  readonly random: Random;
-  readonly members: Members;
-  readonly peers: Peers;
+export interface SyncParts extends Pick<Shared, "config" | "random" | "members" | "peers"> {
   readonly ledger: Ledger;
 }
 

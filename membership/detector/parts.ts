@@ -1,8 +1,10 @@
 /** Creates the components of the failure detector and wires them together. */
 
+import type { Random } from "../../core/seams.ts";
 import type { Millis } from "../../core/types.ts";
 import { Awareness } from "./awareness.ts";
 import type { Beliefs } from "./beliefs.ts";
+import type { MembershipConfig } from "./config.ts";
 import { Connections } from "./connections.ts";
 import { Dissemination } from "./dissemination.ts";
 import { Ledger } from "./ledger.ts";
@@ -28,6 +30,14 @@ export interface SharedParts {
   readonly suspicions: Suspicions;
   readonly rumours: Rumours;
   readonly doubts: Rumours;
+}
+
+/** What every component is given. */
+export interface Shared extends SharedParts {
+  readonly config: MembershipConfig;
+  readonly random: Random;
+  readonly members: Members;
+  readonly observers: Observers;
 }
 
 export interface Parts {
@@ -61,7 +71,7 @@ export function createParts(options: MembershipOptions, common: SharedParts, now
   const selfSlot = members.registry.hold(self);
   const observers = new Observers(members, selfSlot, config.observers);
   const own = new OwnAnnouncement(signer, { epoch, nonce, bind });
-  const shared = { ...common, config, random, members, observers };
+  const shared: Shared = { ...common, config, random, members, observers };
   const connections = new Connections(
     { ...shared, self, selfSlot, ownBind: () => own.current.bind },
     now,

@@ -12,14 +12,11 @@
  * health (Lifeguard's LHA-Probe). Only connected members heard from recently are asked.
  */
 
-import type { Random } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
-import type { Awareness } from "./awareness.ts";
-import type { MembershipConfig } from "./config.ts";
-import type { Members } from "./members.ts";
 import type { MembershipOutput } from "./output.ts";
 import type { MemberPacket } from "./packets.ts";
-import type { Peer, Peers } from "./peers.ts";
+import type { Shared } from "./parts.ts";
+import type { Peer } from "./peers.ts";
 import type { Verdicts } from "./verdicts.ts";
 import { Witness } from "./witness.ts";
 
@@ -84,12 +81,8 @@ interface Relay {
   readonly deadline: Millis;
 }
 
-export interface ProbeParts {
-  readonly config: MembershipConfig;
-  readonly random: Random;
-  readonly members: Members;
-  readonly peers: Peers;
-  readonly awareness: Awareness;
+export interface ProbeParts
+  extends Pick<Shared, "config" | "random" | "members" | "peers" | "awareness"> {
   readonly verdicts: Verdicts;
   /** Sends a packet with piggybacked rumours. */
   readonly send: (

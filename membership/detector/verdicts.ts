@@ -14,16 +14,13 @@
 
 import { makeRoom } from "../../core/collections/maps.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
-import type { Awareness } from "./awareness.ts";
 import type { Beliefs } from "./beliefs.ts";
-import { type MembershipConfig, suspicionBounds } from "./config.ts";
+import { suspicionBounds } from "./config.ts";
 import type { Ledger } from "./ledger.ts";
-import { DEAD, type Members, SUSPECT } from "./members.ts";
-import type { Observers } from "./observers.ts";
+import { DEAD, SUSPECT } from "./members.ts";
 import type { MembershipOutput } from "./output.ts";
-import type { Peers } from "./peers.ts";
+import type { Shared } from "./parts.ts";
 import type { Basis } from "./records.ts";
-import type { Suspicions } from "./suspicion.ts";
 
 /**
  * This node considers itself isolated after this many probe intervals without anything from any
@@ -38,16 +35,11 @@ const RESETS_MAX = 1_024;
 /** This node and one other member. */
 const PAIR = 2;
 
-export interface VerdictParts {
-  readonly config: MembershipConfig;
+export interface VerdictParts
+  extends Pick<Shared, "config" | "members" | "observers" | "peers" | "awareness" | "suspicions"> {
   readonly self: number;
-  readonly members: Members;
-  readonly observers: Observers;
-  readonly peers: Peers;
-  readonly awareness: Awareness;
   /** Whether some peer keeps answering, although others are silent. */
   readonly hasWitness: (now: Millis) => boolean;
-  readonly suspicions: Suspicions;
   readonly ledger: Ledger;
   readonly beliefs: Beliefs;
 }

@@ -1,12 +1,5 @@
-/**
- * Tells a partition from a bad network of this node's own. While many of its subjects are silent,
- * the node also probes one peer that it still hears from. A bad network spares no peer; a
- * partition spares those on this side.
- */
-import type { Random } from "../../core/seams.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
-import type { MembershipConfig } from "./config.ts";
-import type { Peers } from "./peers.ts";
+import type { Shared } from "./parts.ts";
 
 /** Observers send a probe in each interval. */
 const HEARD_INTERVALS = 2;
@@ -15,11 +8,7 @@ export const WITNESS_ANSWERS_MIN = 3;
 /** Accusations from the other side still arrive for a while after a partition has ended. */
 const VALID_INTERVALS = 5;
 
-export interface WitnessParts {
-  readonly config: MembershipConfig;
-  readonly random: Random;
-  readonly peers: Peers;
-}
+export type WitnessParts = Pick<Shared, "config" | "random" | "peers">;
 
 interface Probe {
   readonly peer: NodeId;

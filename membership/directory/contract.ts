@@ -3,8 +3,8 @@
  * that it requests.
  */
 import { MEMBERS_MAX } from "../../core/limits.ts";
-import type { Random, Signer, Verifier } from "../../core/seams.ts";
 import type { MemberState, NodeId } from "../../core/types.ts";
+import type { MembershipOptions } from "../detector/options.ts";
 import { ANTI_ENTROPY_DEFAULTS, type AntiEntropyConfig } from "./anti-entropy.ts";
 import type { OwnerCheck } from "./document-codec.ts";
 import type { StatementReader } from "./statement-reader.ts";
@@ -49,16 +49,11 @@ export const DIRECTORY_DEFAULTS: DirectoryConfig = {
   antiEntropy: ANTI_ENTROPY_DEFAULTS,
 };
 
-export interface DirectoryOptions {
-  readonly self: NodeId;
-  /** Greater than at any earlier start of this node, and persisted before use. */
-  readonly epoch: number;
+export interface DirectoryOptions
+  extends Pick<MembershipOptions, "self" | "epoch" | "random" | "signer" | "verifier"> {
   /** Random per start: distinguishes an earlier run from a clone with the same key. */
   readonly nonce: number;
   readonly config: DirectoryConfig;
-  readonly random: Random;
-  readonly signer: Signer;
-  readonly verifier: Verifier;
   readonly checkCertificate: OwnerCheck;
   /** The failure detector's state for a member; undefined if unknown. */
   readonly memberState: (peer: NodeId) => MemberState | undefined;

@@ -163,13 +163,7 @@ export const NOT_A_STATEMENT = "not a signed statement";
 /** The problem of a statement that was not signed by its owner. */
 export const FORGED = "its signature is not by its owner";
 
-export interface OwnHead {
-  readonly owner: NodeId;
-  readonly epoch: number;
-  readonly seq: number;
-  readonly nonce: number;
-  readonly notAfter: number;
-}
+export type OwnHead = Pick<OwnerDocument, "owner" | "epoch" | "seq" | "nonce" | "notAfter">;
 
 /** Signs one part of an owner's document. */
 export function signOwnerPart(

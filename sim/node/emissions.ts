@@ -5,31 +5,11 @@
  */
 import { decode } from "../../core/codec.ts";
 import type { NodeId } from "../../core/types.ts";
+import type { NodeEvent } from "../trace.ts";
 
 export type Emission =
-  | {
-      readonly kind: "announced";
-      readonly epoch: number;
-      readonly incarnation: number;
-      readonly left: boolean;
-    }
-  | {
-      readonly kind: "accused";
-      readonly subject: NodeId;
-      readonly epoch: number;
-      readonly incarnation: number;
-      readonly verdict: "suspect" | "dead" | "forgotten";
-      readonly basis: string;
-    }
-  | {
-      readonly kind: "published";
-      readonly part: number;
-      readonly epoch: number;
-      readonly seq: number;
-      readonly notAfter: number;
-      readonly instances: readonly string[];
-      readonly isLater: boolean;
-    };
+  | Extract<NodeEvent, { kind: "announced" | "published" }>
+  | (Omit<Extract<NodeEvent, { kind: "accused" }>, "subject"> & { readonly subject: NodeId });
 
 const MEMBER_DOMAIN = new TextEncoder().encode("grapevine member record 1\0");
 const ENVELOPE_DOMAIN = new TextEncoder().encode("grapevine-signed-statement-v1\0");

@@ -4,20 +4,15 @@
  */
 import type { LinkChannel, LinkListener, LinkTransport } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
-import type { Lane } from "../engine/lane.ts";
-import type { Network } from "../network/network.ts";
 import type { Half } from "../network/stream.ts";
+import type { ControlOptions } from "./control.ts";
 
 const HANDSHAKE_MS_MAX = 5_000;
 
-export interface LinkOptions {
-  readonly id: NodeId;
-  readonly lane: Lane;
-  readonly address: string;
-  readonly network: Network;
+export interface LinkOptions
+  extends Pick<ControlOptions, "id" | "lane" | "address" | "network" | "onLinked"> {
   readonly expiresWallMs: number;
   readonly certificateOf: (peer: NodeId) => Uint8Array;
-  readonly onLinked: (peer: NodeId, on: boolean) => void;
 }
 
 export class SimLinks implements LinkTransport {

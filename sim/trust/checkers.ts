@@ -17,6 +17,7 @@
 import { type Certificate, readKeptCertificate, rootOf } from "../../core/trust/certificate.ts";
 import type { NodeId } from "../../core/types.ts";
 import { isLive } from "../../membership/trust/contract.ts";
+import type { Violation } from "../checkers/checker.ts";
 import { INVITED } from "./authority.ts";
 import { type Cast, REVOKED_NAME } from "./cast.ts";
 import type { Machine } from "./machine.ts";
@@ -25,11 +26,7 @@ import type { Member, Process } from "./process.ts";
 /** How far drift can put a clock behind the authority's within a run. */
 const CLOCK_LAG_MS_MAX = 50;
 
-export interface TrustViolation {
-  readonly checker: string;
-  readonly atMs: number;
-  readonly detail: string;
-}
+export type TrustViolation = Omit<Violation, "statement" | "nodes">;
 
 export class TrustCheckers {
   /** The first of each checker. */

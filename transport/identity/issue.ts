@@ -164,10 +164,7 @@ function renewalWarnings(
 }
 
 /** The fields of a certificate that describe its node. */
-export type Subject = Pick<
-  Certificate,
-  "name" | "zone" | "region" | "services" | "policies" | "gateways" | "observe" | "workloads"
->;
+export type Subject = Pick<Certificate, "name" | "zone" | "region" | Right>;
 
 function subjectOf(request: IssueRequest, previous: Bundle | undefined): Subject {
   const known = previous === undefined ? undefined : readCertificate(previous.certificate);

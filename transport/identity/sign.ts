@@ -2,14 +2,14 @@
 import { GrapevineError } from "../../core/errors.ts";
 import { rightsOf } from "../../core/trust/certificate.ts";
 import { type IssuerLimits, signIssuer } from "../../core/trust/issuer.ts";
-import { isNamePattern, isPlacePattern, type Rights } from "../../core/trust/patterns.ts";
+import { isNamePattern, isPlacePattern } from "../../core/trust/patterns.ts";
 import type { CertificateRequest } from "../../core/trust/request.ts";
 import { keyEntry, originEntry } from "../../core/trust/revocations.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import type { NodeId } from "../../core/types.ts";
 import { type Authority, newSerial, openAuthority } from "./authority.ts";
 import type { CertificateFile } from "./certificate-file.ts";
-import { certify, checkRequest, defaultTtlMs, type Subject } from "./issue.ts";
+import { certify, checkRequest, defaultTtlMs, type Issued, type Subject } from "./issue.ts";
 import { recordDelegation } from "./ledger.ts";
 import { type Records, readRecords, revokedAt } from "./renewal.ts";
 
@@ -26,14 +26,8 @@ export interface SignRequest {
   readonly issuer: IssuerLimits | undefined;
 }
 
-export interface Signed {
+export interface Signed extends Omit<Issued, "bundle" | "roots"> {
   readonly file: CertificateFile;
-  readonly name: string;
-  readonly id: NodeId;
-  readonly serial: string;
-  readonly notAfter: number;
-  readonly rights: Rights;
-  readonly warnings: readonly string[];
 }
 
 /** Throws `invalid_argument`, `conflict`, `certificate_rejected` and the errors of openAuthority. */

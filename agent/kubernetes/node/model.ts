@@ -3,6 +3,7 @@
 import { haveSameItems, reusing } from "../../../core/collections/reuse.ts";
 import type { MeshView } from "../../../core/view.ts";
 import type { NetworkState } from "../../../policies/network/contract.ts";
+import type { NetworkNamespace } from "../../../transport/capture/contract.ts";
 import { isGuarding, type WantedCapture, type WantedNamespace } from "../../capture/wanted.ts";
 import { type CaptureTarget, isSameTarget } from "../../listeners/captured-targets.ts";
 import type { Registration } from "../../registrations/registration.ts";
@@ -38,7 +39,7 @@ import {
   ServiceIndex,
 } from "./instances.ts";
 import { Lingering, LingeringPorts } from "./lingering.ts";
-import { mayBeOfPod, type Placement, place, type SurveyedNamespace } from "./placement.ts";
+import { mayBeOfPod, type Placement, place } from "./placement.ts";
 import type { RouteProtocols } from "./route-protocols.ts";
 import { type Adopted, ClusterTargets, headlessTargets, whyLeftAlone } from "./targets.ts";
 import { misannotated, shutOut, type Trouble, uncaptured, unoffered } from "./troubles.ts";
@@ -49,7 +50,7 @@ export interface Inputs extends Protection {
   readonly nowMs: number;
   /** The API server does not answer, so pods among the objects may be gone. */
   readonly isStale: boolean;
-  readonly namespaces: readonly SurveyedNamespace[];
+  readonly namespaces: readonly NetworkNamespace[];
   readonly view: Pick<MeshView, "services" | "leavers">;
   readonly routed: ReadonlySet<string>;
   readonly protocols?: RouteProtocols;

@@ -8,6 +8,7 @@ import type { Concern } from "../../../observe/report.ts";
 import { checksCallers } from "../../../policies/kinds.ts";
 import { type NetworkState, POD_SERVICE } from "../../../policies/network/contract.ts";
 import { isService } from "../../../policies/services/declarations.ts";
+import type { NetworkNamespace } from "../../../transport/capture/contract.ts";
 import type { Capture } from "../../capture/capture.ts";
 import type { Registration } from "../../registrations/registration.ts";
 import { Reconciler } from "../reconciler.ts";
@@ -17,7 +18,7 @@ import { protectionOf } from "./guards.ts";
 import type { Place } from "./instances.ts";
 import { NodeModel, type Plan } from "./model.ts";
 import type { NodeFiles } from "./node-files.ts";
-import { mayBeOfPod, type Placement, type SurveyedNamespace } from "./placement.ts";
+import { mayBeOfPod, type Placement } from "./placement.ts";
 import { RouteProtocols } from "./route-protocols.ts";
 import { type Adopted, routedServices } from "./targets.ts";
 import { platformTrouble, startedEarly, type Trouble, TroubleLog, unoffered } from "./troubles.ts";
@@ -78,7 +79,7 @@ export class NodeAgent {
     if (!haveSameItems(current, this.#policies)) this.#policies = current;
     return this.#policies;
   });
-  #namespaces: readonly SurveyedNamespace[] = [];
+  #namespaces: readonly NetworkNamespace[] = [];
   /** Only the periodic survey looks into these again, because a new pod causes a dozen surveys. */
   #placed: Placement = new Map();
   #isFullSurveyDue = true;

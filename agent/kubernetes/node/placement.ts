@@ -1,4 +1,6 @@
 /** Which pod a network namespace belongs to. This decides as whom its calls are made. Pure. */
+
+import type { NetworkNamespace } from "../../../transport/capture/contract.ts";
 import type { Pod } from "../objects.ts";
 import { addressesOf } from "./instances.ts";
 
@@ -6,13 +8,6 @@ import { addressesOf } from "./instances.ts";
 const POD_CGROUP = /[/-]pod([0-9a-f]{8}(?:[-_][0-9a-f]{4}){3}[-_][0-9a-f]{12})/;
 /** How containerd and CRI-O name the namespaces of pods. */
 const SANDBOX = /\/(?:cni-)?[0-9a-f]{8}-[0-9a-f-]{27}$/;
-
-export interface SurveyedNamespace {
-  readonly path: string;
-  readonly addresses: readonly string[];
-  /** /proc/PID/cgroup of its processes. */
-  readonly cgroups: readonly string[];
-}
 
 /** The UID of the pod, by path. */
 export type Placement = ReadonlyMap<string, string>;
@@ -22,7 +17,7 @@ export type Placement = ReadonlyMap<string, string>;
  * first, then what was found earlier, and an address counts only if nothing else claims that pod.
  */
 export function place(
-  namespaces: readonly SurveyedNamespace[],
+  namespaces: readonly NetworkNamespace[],
   pods: readonly Pod[],
   earlier: Placement,
 ): Placement {
