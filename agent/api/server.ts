@@ -48,18 +48,7 @@ export interface LocalApiOptions extends StreamSources {
   readonly bufferedBytesMax?: number | undefined;
 }
 
-export interface LocalApi {
-  /** Throws `socket_in_use`, `invalid_argument`, `forbidden` or the system's own error. */
-  start(): Promise<void>;
-  /** Stops accepting connections, lets running requests finish for 2 s, and removes the socket. */
-  close(): Promise<void>;
-}
-
-export function createLocalApi(options: LocalApiOptions): LocalApi {
-  return new LocalApiServer(options);
-}
-
-class LocalApiServer implements LocalApi {
+export class LocalApi {
   readonly #options: LocalApiOptions;
   readonly #logger: Logger;
   readonly #server: Server;
@@ -92,12 +81,14 @@ class LocalApiServer implements LocalApi {
     this.#server.on("clientError", (error, socket) => onClientError(error, socket));
   }
 
+  /** Throws `socket_in_use`, `invalid_argument`, `forbidden` or the system's own error. */
   async start(): Promise<void> {
     const { socketPath: path, socketGroup: group } = this.#options;
     this.#file = await listenOnSocketFile(this.#server, { path, group });
     this.#server.on("error", (error) => this.#logger.error({ err: error }, "local API failed"));
   }
 
+  /** Stops accepting connections, lets running requests finish for 2 s, and removes the socket. */
   async close(): Promise<void> {
     await this.#file?.remove();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));

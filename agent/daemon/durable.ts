@@ -11,8 +11,8 @@ import { PolicyStore } from "../../membership/policies/policy-store.ts";
 import { readKeptPolicy } from "../../membership/policies/statement.ts";
 import type { KnownPeer, StoredState } from "../../node/contract.ts";
 import { decidingFormat, FORMAT_MAX, storedFormatOf } from "../../policies/stored-format.ts";
-import type { AgentState } from "../../transport/storage/contract.ts";
 import type { PolicyFormats } from "../../transport/storage/policy-table.ts";
+import type { AgentState } from "../../transport/storage/state.ts";
 import type { RegistrationStore } from "../registrations/store.ts";
 
 /** The log names this many of the objects that raise the format. */

@@ -6,22 +6,13 @@ import { randomBytes } from "node:crypto";
 import { GrapevineError } from "../../core/errors.ts";
 import { parseServiceName, serviceKey } from "../../core/names.ts";
 import type { ProxyUser } from "../../core/router/front.ts";
-import type { AgentState } from "../../transport/storage/contract.ts";
+import type { AgentState } from "../../transport/storage/state.ts";
 import { Sequencer } from "../sequencer.ts";
 
 /** What a program sends to the proxy to identify its workload. */
 export interface Credentials {
   readonly user: string;
   readonly password: string;
-}
-
-export interface WorkloadAccounts {
-  /** "NAMESPACE/NAME", sorted. */
-  list(): readonly string[];
-  /** Idempotent; rejects with `forbidden` if the agent may not represent the workload. */
-  add(workload: string): Promise<Credentials>;
-  /** Rejects with `not_found`. */
-  remove(workload: string): Promise<void>;
 }
 
 const PASSWORD_BYTES = 24;
@@ -37,7 +28,7 @@ export interface WorkloadsOptions {
   readonly refuseForeign: (workload: string) => void;
 }
 
-export class Workloads implements WorkloadAccounts {
+export class Workloads {
   readonly #options: WorkloadsOptions;
   #passwords: ReadonlyMap<string, string>;
   /** Each change contains those before it. */
@@ -51,15 +42,18 @@ export class Workloads implements WorkloadAccounts {
     this.#index();
   }
 
+  /** "NAMESPACE/NAME", sorted. */
   list(): readonly string[] {
     return [...this.#passwords.keys()].sort();
   }
 
+  /** Idempotent; rejects with `forbidden` if the agent may not represent the workload. */
   async add(workload: string): Promise<Credentials> {
     this.#options.refuseForeign(workload);
     return await this.#sequencer.run("", () => this.#add(workload));
   }
 
+  /** Rejects with `not_found`. */
   remove(workload: string): Promise<void> {
     return this.#sequencer.run("", async () => {
       const rest = new Map(this.#passwords);

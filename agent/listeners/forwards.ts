@@ -8,7 +8,7 @@ import { GrapevineError } from "../../core/errors.ts";
 import type { ServiceKey, ServiceProtocol } from "../../core/types.ts";
 import type { MeshView } from "../../core/view.ts";
 import { parseHostPort } from "../../transport/addresses.ts";
-import type { AgentState } from "../../transport/storage/contract.ts";
+import type { AgentState } from "../../transport/storage/state.ts";
 import { Retry } from "../retry.ts";
 import { Sequencer } from "../sequencer.ts";
 import {

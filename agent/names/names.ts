@@ -31,7 +31,7 @@ import { type HostPort, isBoundTo, parseHostPort } from "../../transport/address
 import { DnsServer } from "../../transport/dns/dns-server.ts";
 import { Forwarder } from "../../transport/dns/forwarder.ts";
 import { SystemServers } from "../../transport/dns/resolv-conf.ts";
-import type { AgentState } from "../../transport/storage/contract.ts";
+import type { AgentState } from "../../transport/storage/state.ts";
 import type { ListenAddress } from "../config/config.ts";
 import { listenAt } from "../listeners/listen.ts";
 import type { OpenServiceListener } from "../listeners/service-listener.ts";

@@ -9,7 +9,7 @@ import type { Clock } from "../../core/seams.ts";
 import type { Millis, ServiceKey } from "../../core/types.ts";
 import type { InstanceEntry } from "../../membership/directory/document.ts";
 import { instanceKey } from "../../membership/directory/document-fields.ts";
-import type { AgentState } from "../../transport/storage/contract.ts";
+import type { AgentState } from "../../transport/storage/state.ts";
 import { Sequencer } from "../sequencer.ts";
 import { isPublishable } from "./capacity.ts";
 import type { RegistrationsChange } from "./registrations.ts";

@@ -9,7 +9,6 @@ import { GrapevineError } from "../../core/errors.ts";
 import { MEMBERS_MAX } from "../../core/limits.ts";
 import type { NodeId } from "../../core/types.ts";
 import type {
-  AgentState,
   DocumentKey,
   KnownPeer,
   RegistrationKey,
@@ -58,14 +57,15 @@ export function openState(dir: string, options: OpenStateOptions = {}): AgentSta
     const { max } = options.formats ?? ONE_FORMAT;
     const { database, warning } = openDatabase(join(path, DATABASE), max);
     const warnings = warning === undefined ? [] : [warning];
-    return new SqliteState(path, database, lock, warnings, options);
+    return new AgentState(path, database, lock, warnings, options);
   } catch (cause) {
     lock.release();
     throw cause instanceof GrapevineError ? cause : unusable(path, cause);
   }
 }
 
-class SqliteState implements AgentState {
+export class AgentState {
+  /** Problems found when opening, such as a damaged database. */
   readonly warnings: readonly string[];
   readonly #dir: string;
   readonly #inode: number | undefined;
@@ -109,6 +109,7 @@ class SqliteState implements AgentState {
     this.#policiesBehind = new WriteBehind(this.#policies, onFailure("policies"));
   }
 
+  /** The agent's last name; undefined on the first start. */
   nodeName(): string | undefined {
     return this.#fact("name");
   }
@@ -117,6 +118,7 @@ class SqliteState implements AgentState {
     this.#guard("the name", () => change(this.#database, [factChange("name", name)], true));
   }
 
+  /** Returns an epoch greater than all earlier ones and at least `wallMs`, stored durably. */
   nextEpoch(wallMs: number): number {
     const file = join(this.#dir, "epoch");
     const kept = Math.max(readEpoch(file), Number(this.#fact("epoch") ?? 0));
@@ -155,6 +157,7 @@ class SqliteState implements AgentState {
     );
   }
 
+  /** False if there was none. */
   async deleteRegistration(key: RegistrationKey): Promise<boolean> {
     const rows = await this.#write(
       `registration ${key.namespace}/${key.name}/${key.id}`,
@@ -183,14 +186,17 @@ class SqliteState implements AgentState {
     return (await this.#write(`forward ${key}`, "DELETE FROM forwards WHERE key = ?", [key])) > 0;
   }
 
+  /** The last value of putNames; undefined if missing or damaged. */
   names(): unknown {
     return parsed(this.#fact("names"));
   }
 
+  /** Stores the virtual addresses of names and related data. */
   putNames(document: unknown): Promise<void> {
     return this.#putFact("names", JSON.stringify(document));
   }
 
+  /** The last value of putMaintenance. */
   maintenance(): Readonly<Record<string, string>> {
     return (parsed(this.#fact("maintenance")) ?? {}) as Readonly<Record<string, string>>;
   }
@@ -199,6 +205,7 @@ class SqliteState implements AgentState {
     return this.#putFact("maintenance", JSON.stringify(reasons));
   }
 
+  /** Passwords of workloads by their names: the last value of putWorkloads. */
   workloads(): Readonly<Record<string, string>> {
     return (parsed(this.#fact("workloads")) ?? {}) as Readonly<Record<string, string>>;
   }
@@ -207,6 +214,7 @@ class SqliteState implements AgentState {
     return this.#putFact("workloads", JSON.stringify(passwords));
   }
 
+  /** The directories that registered Unix sockets must stay in, by registration. */
   socketGuards(): Readonly<Record<string, string>> {
     return (parsed(this.#fact("socket guards")) ?? {}) as Readonly<Record<string, string>>;
   }
@@ -215,6 +223,7 @@ class SqliteState implements AgentState {
     return this.#putFact("socket guards", JSON.stringify(directories));
   }
 
+  /** Signed lists of revoked certificates, as given to putRevocations. */
   revocations(): readonly Uint8Array[] {
     const lists = (parsed(this.#fact("revocations")) ?? []) as readonly string[];
     return lists.map((list) => new Uint8Array(Buffer.from(list, "base64")));
@@ -227,6 +236,7 @@ class SqliteState implements AgentState {
     );
   }
 
+  /** As of the start, most recently seen first. */
   knownPeers(): KnownPeer[] {
     return this.#all("SELECT * FROM peers ORDER BY last_seen DESC, id").map((row) => ({
       id: String(row["id"]) as NodeId,
@@ -235,6 +245,7 @@ class SqliteState implements AgentState {
     }));
   }
 
+  /** Written soon, like documents. */
   putKnownPeer({ id, bind, lastSeen }: KnownPeer): void {
     this.#behind.add(`peer ${id}`, {
       query:
@@ -245,6 +256,7 @@ class SqliteState implements AgentState {
     this.#behind.add("surplus peers", { query: SURPLUS_PEERS, values: [MEMBERS_MAX] });
   }
 
+  /** As of the start. */
   documents(): StoredDocument[] {
     return this.#all("SELECT * FROM documents ORDER BY owner").flatMap(({ owner, bytes }) => {
       const [id = "", part = ""] = String(owner).split("#");
@@ -267,6 +279,7 @@ class SqliteState implements AgentState {
     this.#behind.add(`document ${row}`, { query, values: [row] });
   }
 
+  /** Deletes all documents of the owner. */
   forgetOwner(owner: NodeId): void {
     // "$" follows "#".
     const query = "DELETE FROM documents WHERE owner > ? AND owner < ?";
@@ -277,14 +290,17 @@ class SqliteState implements AgentState {
     return this.#policies.policies;
   }
 
+  /** Stores all of them, or rejects and stores none. */
   putPolicies(policies: readonly StoredPolicy[]): Promise<void> {
     return this.#watch("policies", this.#policies.write(policies, true));
   }
 
+  /** Written soon; without bytes it is deleted. */
   keepPolicy(hash: string, bytes: Uint8Array | undefined): void {
     this.#policiesBehind.add(hash, { hash, bytes });
   }
 
+  /** Why the database is not writable, if the latest test has failed. */
   fault(): string | undefined {
     const file = join(this.#dir, DATABASE);
     // SQLite keeps writing to a deleted file without an error.
@@ -292,6 +308,7 @@ class SqliteState implements AgentState {
     return this.#check.fault;
   }
 
+  /** Writes pending data and unlocks the directory. */
   close(): Promise<void> {
     this.#closed ??= this.#close();
     return this.#closed;

@@ -7,8 +7,7 @@ import { forwardRoutes } from "../../../agent/api/forward-routes.ts";
 import { maintenanceRoutes } from "../../../agent/api/maintenance-routes.ts";
 import { memberRoutes } from "../../../agent/api/member-routes.ts";
 import { recordRoutes } from "../../../agent/api/record-routes.ts";
-import type { LocalApi } from "../../../agent/api/server.ts";
-import { createLocalApi } from "../../../agent/api/server.ts";
+import { LocalApi } from "../../../agent/api/server.ts";
 import { serviceRoutes } from "../../../agent/api/service-routes.ts";
 import { Sessions } from "../../../agent/api/sessions.ts";
 import type { NodeStatus } from "../../../agent/api/status.ts";
@@ -106,7 +105,7 @@ beforeEach(async () => {
   agent = assemble();
   round += 1;
   socketPath = join(folder, `${round}.sock`);
-  api = createLocalApi({ ...bareApi(agent.routes), socketPath });
+  api = new LocalApi({ ...bareApi(agent.routes), socketPath });
   await api.start();
 });
 afterEach(async () => {
@@ -124,7 +123,7 @@ describe("while the agent starts, the API", () => {
   it("shows its status and lets it leave; other requests wait", async () => {
     await api.close();
     const opened = Promise.withResolvers<void>();
-    api = createLocalApi({ ...bareApi(agent.routes), socketPath, opened: opened.promise });
+    api = new LocalApi({ ...bareApi(agent.routes), socketPath, opened: opened.promise });
     await api.start();
     let isAnswered = false;
     const members = get("/v1/members").finally(() => {

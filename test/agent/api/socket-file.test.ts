@@ -17,8 +17,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, afterEach, beforeEach, describe, expect, it } from "vitest";
 import { route } from "../../../agent/api/route.ts";
-import type { LocalApi } from "../../../agent/api/server.ts";
-import { createLocalApi } from "../../../agent/api/server.ts";
+import { LocalApi } from "../../../agent/api/server.ts";
 import type { NodeStatus } from "../../../agent/api/status.ts";
 import { findSocket } from "../../../agent/config/paths.ts";
 import { bareApi, call } from "./client.ts";
@@ -34,7 +33,7 @@ afterAll(() => {
 });
 
 async function start(socketPath: string, socketGroup?: string): Promise<LocalApi> {
-  const api = createLocalApi({ ...bareApi(routes), socketPath, socketGroup });
+  const api = new LocalApi({ ...bareApi(routes), socketPath, socketGroup });
   await api.start();
   apis.push(api);
   return api;

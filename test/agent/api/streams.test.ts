@@ -4,8 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeEach, describe, expect, it } from "vitest";
 import { WebSocket } from "ws";
-import type { LocalApi } from "../../../agent/api/server.ts";
-import { createLocalApi } from "../../../agent/api/server.ts";
+import { LocalApi } from "../../../agent/api/server.ts";
 import { bareApi, callRaw } from "./client.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "gv-ws-"));
@@ -21,7 +20,7 @@ beforeEach(async () => {
   round += 1;
   socketPath = join(folder, `${round}.sock`);
   const bufferedBytesMax = 64 * 1024;
-  api = createLocalApi({ ...sources, socketPath, bufferedBytesMax });
+  api = new LocalApi({ ...sources, socketPath, bufferedBytesMax });
   await api.start();
 });
 afterEach(async () => {
