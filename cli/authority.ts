@@ -88,10 +88,6 @@ export function readGrant({ values }: Call) {
   };
 }
 
-export function warn({ terminal }: Call, warnings: readonly string[]): void {
-  for (const warning of warnings) terminal.err(`grapevine: warning: ${warning}\n`);
-}
-
 export function isoDate(unixMs: number): string {
   return new Date(unixMs).toISOString();
 }

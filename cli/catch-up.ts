@@ -2,8 +2,8 @@
 import { plural } from "../observe/format.ts";
 import type { CatchUp } from "../transport/identity/catch-up.ts";
 import type { CertificateFile } from "../transport/identity/certificate-file.ts";
-import { warn } from "./authority.ts";
 import type { Call } from "./command.ts";
+import { warn } from "./output.ts";
 
 export async function catchUpWith(
   call: Call,
@@ -19,7 +19,7 @@ export async function catchUpWith(
     ...(certificates.length === 0 ? [] : [`the newest certificates of ${certificates.join(", ")}`]),
   ];
   if (lacked.length > 0) {
-    warn(call, [`${dir} is an older copy of the authority; added ${lacked.join(" and ")}`]);
+    warn(call, `${dir} is an older copy of the authority; added ${lacked.join(" and ")}`);
   }
   if (recertified.length > 0) {
     warn(call, [

@@ -10,6 +10,10 @@ export function print(call: Call, value: unknown, text: () => string): number {
   return 0;
 }
 
+export function warn({ terminal }: Call, warnings: string | readonly string[]): void {
+  for (const warning of [warnings].flat()) terminal.err(`grapevine: warning: ${warning}\n`);
+}
+
 /** `consequence`: what the missing answers mean for the result, such as "callers may be missing". */
 export function warnOfUnheard(
   call: Call,
@@ -17,5 +21,5 @@ export function warnOfUnheard(
   consequence: string,
 ): void {
   const who = describeUnheard(unheard ?? {});
-  if (who !== "") call.terminal.err(`grapevine: warning: ${who}; ${consequence}\n`);
+  if (who !== "") warn(call, `${who}; ${consequence}`);
 }

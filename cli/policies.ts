@@ -6,7 +6,7 @@ import type { PolicyChange } from "../agent/policies/administration.ts";
 import type { PolicyKey, PolicyObject } from "../core/policy.ts";
 import type { WallMillis } from "../core/types.ts";
 import { type Call, type Flag, pathFlag, valueFlag } from "./command.ts";
-import { print } from "./output.ts";
+import { print, warn } from "./output.ts";
 
 const PATH = "/v1/policies";
 
@@ -48,9 +48,7 @@ export async function changePolicies(
   const warnings = changes.flatMap((change) =>
     change.problems.map((problem) => `${nameOf(change)}: ${problem}`),
   );
-  for (const warning of warnings.slice(0, WARNINGS_MAX)) {
-    call.terminal.err(`grapevine: warning: ${warning}\n`);
-  }
+  warn(call, warnings.slice(0, WARNINGS_MAX));
   if (warnings.length > WARNINGS_MAX) {
     const more = warnings.length - WARNINGS_MAX;
     call.terminal.err(
@@ -61,13 +59,11 @@ export async function changePolicies(
     const what = isDeletion
       ? "nothing was deleted; check the names and --namespace"
       : "nothing was applied";
-    call.terminal.err(`grapevine: warning: ${what}\n`);
+    warn(call, what);
   }
   if (unconfirmed.length > 0) {
     const names = unconfirmed.join(", ");
-    call.terminal.err(
-      `grapevine: warning: not confirmed by ${names}; they will receive the change later\n`,
-    );
+    warn(call, `not confirmed by ${names}; they will receive the change later`);
   }
   return print(call, changes, () => changes.map(changeLine).join(""));
 }

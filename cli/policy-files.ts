@@ -9,6 +9,7 @@ import { getOrCreate } from "../core/collections/maps.ts";
 import { GrapevineError } from "../core/errors.ts";
 import type { PolicyObject } from "../core/policy.ts";
 import { type Call, type Flag, repeatedFlag, switchFlag, usageError } from "./command.ts";
+import { warn } from "./output.ts";
 
 export const FILE_FLAGS: readonly Flag[] = [
   repeatedFlag(
@@ -48,7 +49,7 @@ export async function readPolicyFiles(call: Call, isDeletion = false): Promise<P
   if (found.foreign.length > 0) {
     warn(call, `skipped ${found.foreign.join(", ")}, whose format Grapevine does not read`);
   }
-  for (const warning of found.warnings) warn(call, warning);
+  warn(call, found.warnings);
   const skipKinds = values.many("skip-kind").flatMap((kinds) => kinds.split(","));
   const files: PolicyFile[] = [];
   for (const path of found.files) {
@@ -60,7 +61,7 @@ export async function readPolicyFiles(call: Call, isDeletion = false): Promise<P
     files.push(file);
   }
   const notices = files.flatMap((file) => file.notices);
-  for (const notice of notices) warn(call, notice);
+  warn(call, notices);
   const problems = files.flatMap((file) => file.problems);
   if (!isDeletion) problems.push(...duplicatesIn(files, values.one("namespace")));
   if (problems.length > 0) throw new GrapevineError("policy_invalid", problems.join("\n"));
@@ -90,10 +91,6 @@ function describeSkipped(kinds: readonly string[]): string {
 function countKinds(kinds: readonly string[]): string {
   const groups = [...Map.groupBy(kinds, (kind) => kind)];
   return groups.map(([kind, all]) => `${all.length} ${kind}`).join(", ");
-}
-
-export function warn({ terminal }: Call, message: string): void {
-  terminal.err(`grapevine: warning: ${message}\n`);
 }
 
 /** Different objects of one name; only one of them could be in force. */

@@ -13,8 +13,7 @@ import {
 } from "../policies/requirements/check.ts";
 import type { Requirement } from "../policies/requirements/schema.ts";
 import type { Call } from "./command.ts";
-import { print } from "./output.ts";
-import { warn } from "./policy-files.ts";
+import { print, warn } from "./output.ts";
 import type { Style } from "./terminal.ts";
 import { printable } from "./text-table.ts";
 
@@ -38,7 +37,7 @@ export async function showRequirements(
     warnings = [],
   } = readRequirementsFile(resolve(call.terminal.folder, file), file);
   if (requirements === undefined) throw new GrapevineError("policy_invalid", problems.join("\n"));
-  for (const warning of warnings) warn(call, warning);
+  warn(call, warnings);
   const results =
     objects === undefined
       ? await call.agent().request("POST", "/v1/requirements/check", {

@@ -158,3 +158,12 @@ export function idleTimeout(what: string): GrapevineError {
 
 export const IDLE_TIMEOUT_REMEDY =
   "if it may take longer, set timeouts.request in an HTTPRoute of the service";
+
+/** The error of a command whose --output names a file that must be kept. */
+export function wouldOverwrite(path: string): GrapevineError {
+  const remedy = "move it or choose another --output";
+  return new GrapevineError(
+    "conflict",
+    `${path} already exists and would be overwritten; ${remedy}`,
+  );
+}

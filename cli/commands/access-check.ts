@@ -6,8 +6,8 @@ import type { ServiceKey } from "../../core/types.ts";
 import { fieldsAt, valueAt } from "../../policies/documents/fields.ts";
 import { isPort } from "../../transport/capture/rules.ts";
 import { defineCommand, usageError, valueFlag } from "../command.ts";
-import { print } from "../output.ts";
-import { FILE_FLAGS, readPolicyFiles, warn } from "../policy-files.ts";
+import { print, warn } from "../output.ts";
+import { FILE_FLAGS, readPolicyFiles } from "../policy-files.ts";
 import { readServiceName } from "../service-names.ts";
 
 const CALLER = /^(?:node:[a-z0-9-]{1,63}|[a-z0-9-]{1,63}\/[a-z0-9-]{1,63})$/;

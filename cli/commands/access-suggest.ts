@@ -3,8 +3,7 @@
 import type { CallerList } from "../../agent/observe/caller-search.ts";
 import { listNames } from "../../observe/format.ts";
 import { type Call, defineCommand } from "../command.ts";
-import { print, warnOfUnheard } from "../output.ts";
-import { warn } from "../policy-files.ts";
+import { print, warn, warnOfUnheard } from "../output.ts";
 
 const REPORT_TIMEOUT_MS = 120_000;
 const NAMED_MAX = 10;

@@ -10,7 +10,7 @@ import type { Preflight } from "../../agent/daemon/preflight.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { parentLink } from "../../transport/capture/parent-link.ts";
 import { type Call, defineCommand, type Flag, pathFlag, switchFlag } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warn } from "../output.ts";
 import { printable } from "../text-table.ts";
 
 /** For the status of an agent that may already be running. */
@@ -74,7 +74,8 @@ async function run(call: Call): Promise<number> {
   return await runAgent(config);
 }
 
-async function load({ terminal, values, json }: Call, warns = true): Promise<AgentConfig> {
+async function load(call: Call, warns = true): Promise<AgentConfig> {
+  const { terminal, values, json } = call;
   const { loadConfig } = await import("../../agent/config/load.ts");
   const flags: Record<string, string | boolean | readonly string[]> = { json };
   for (const { name, kind } of FLAGS) {
@@ -84,15 +85,13 @@ async function load({ terminal, values, json }: Call, warns = true): Promise<Age
   }
   const { env, folder } = terminal;
   const { config, warnings } = loadConfig({ flags, env, folder, host: hostFacts() });
-  if (warns) for (const warning of warnings) terminal.err(`grapevine: warning: ${warning}\n`);
+  if (warns) warn(call, warnings);
   return config;
 }
 
 async function check(call: Call): Promise<number> {
   const { problems, warnings } = await inspect(call);
-  for (const warning of warnings) {
-    call.terminal.err(`grapevine: warning: ${printable(warning)}\n`);
-  }
+  warn(call, warnings.map(printable));
   const isFine = problems.length === 0;
   print(call, { ok: isFine, problems, warnings }, () =>
     isFine ? "no problems found\n" : problems.map((line) => `${printable(line)}\n`).join(""),

@@ -1,6 +1,6 @@
 import { listNames } from "../../observe/format.ts";
 import { defineCommand } from "../command.ts";
-import { print, warnOfUnheard } from "../output.ts";
+import { print, warn, warnOfUnheard } from "../output.ts";
 
 export const command = defineCommand({
   path: ["audit", "publish"],
@@ -14,9 +14,7 @@ export const command = defineCommand({
       timeoutMs: 60_000,
     });
     const { seq, witnesses, silent, notAsked } = published;
-    if (silent.length > 0) {
-      call.terminal.err(`grapevine: warning: not stored by ${listNames(silent)}\n`);
-    }
+    if (silent.length > 0) warn(call, `not stored by ${listNames(silent)}`);
     warnOfUnheard(call, { notAsked }, "only the others keep the head");
     const keepers = listNames(witnesses) || "no other agent";
     print(call, published, () => `the head at entry ${seq} is kept by ${keepers}\n`);

@@ -1,7 +1,7 @@
 /** `grapevine ca init`: creates the offline certificate authority of a trust domain. */
 import { argumentOrAuthorityDir, CA_FLAG } from "../authority.ts";
 import { defineCommand, valueFlag } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warn } from "../output.ts";
 import { newPassphrase } from "../passphrase.ts";
 
 export const command = defineCommand({
@@ -33,9 +33,9 @@ export const command = defineCommand({
     const { id, path } = createAuthority(dir, trustDomain, passphrase);
     const encrypted = passphrase !== undefined;
     if (!encrypted) {
-      terminal.err(
-        "grapevine: warning: the authority's key is not encrypted; set " +
-          "GRAPEVINE_CA_PASSPHRASE to protect it, and keep the directory offline\n",
+      warn(
+        call,
+        "the authority's key is not encrypted; set GRAPEVINE_CA_PASSPHRASE to protect it, and keep the directory offline",
       );
     }
     return print(

@@ -5,7 +5,7 @@ import type { IssuerCertificate } from "../../core/trust/issuer.ts";
 import type { Inspection } from "../../transport/identity/inspect.ts";
 import { argumentOrAuthorityDir, CA_FLAG, isoDate } from "../authority.ts";
 import { defineCommand } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warn } from "../output.ts";
 import { describeRights, rightsRows } from "../rights.ts";
 import { columns, formatTable, printable, type TableColumn } from "../text-table.ts";
 
@@ -36,11 +36,7 @@ export const command = defineCommand({
     const path = argumentOrAuthorityDir(call, "FILE");
     const { inspectFile } = await import("../../transport/identity/inspect.ts");
     const inspection = inspectFile(path);
-    if ("warnings" in inspection) {
-      for (const warning of inspection.warnings) {
-        call.terminal.err(`grapevine: warning: ${warning}\n`);
-      }
-    }
+    if ("warnings" in inspection) warn(call, inspection.warnings);
     if (inspection.kind === "certificates") {
       const certificates = inspection.certificates.map(withDates);
       const table = () => formatTable(inspection.certificates, COLUMNS, call.terminal.style);

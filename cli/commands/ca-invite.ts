@@ -1,7 +1,7 @@
 /** `grapevine ca invite`: creates an invite, with which hosts enrol at an issuer. */
 import { existsSync } from "node:fs";
 import { readSeed } from "../../agent/config/values.ts";
-import { GrapevineError } from "../../core/errors.ts";
+import { wouldOverwrite } from "../../core/errors.ts";
 import {
   authorityDir,
   CA_FLAG,
@@ -62,12 +62,7 @@ export const command = defineCommand({
       .map((seed) => reading("join", () => readSeed(seed.trim())));
     const output = values.one("output") ?? "";
     const path = outputFile("invite", output, terminal.folder);
-    if (existsSync(path)) {
-      throw new GrapevineError(
-        "conflict",
-        `${path} already exists and would be overwritten; move it or choose another --output`,
-      );
-    }
+    if (existsSync(path)) throw wouldOverwrite(path);
     const { createInvite } = await import("../../transport/identity/invite.ts");
     const { writeSecretFile } = await import("../../transport/identity/files.ts");
     const dir = authorityDir(call);

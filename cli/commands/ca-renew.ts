@@ -1,18 +1,10 @@
 /** `grapevine ca renew`: renews the certificates of a whole fleet. */
 import { resolve } from "node:path";
 import type { RenewalRow } from "../../transport/identity/renew-fleet.ts";
-import {
-  authorityDir,
-  CA_FLAG,
-  isoDate,
-  outputFlag,
-  readTtl,
-  ttlFlag,
-  warn,
-} from "../authority.ts";
+import { authorityDir, CA_FLAG, isoDate, outputFlag, readTtl, ttlFlag } from "../authority.ts";
 import { catchUpWith } from "../catch-up.ts";
 import { defineCommand, repeatedFlag, usageError } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warn } from "../output.ts";
 import { outputFile } from "../output-file.ts";
 import { knownPassphrase } from "../passphrase.ts";
 import { formatTable, type TableColumn } from "../text-table.ts";
@@ -67,9 +59,10 @@ export const command = defineCommand({
     const isEmpty = file.certificates.length === 0;
     if (!isEmpty) files.writeCertificateFile(path, file);
     if (given !== undefined && missing.length > 0) {
-      warn(call, [
+      warn(
+        call,
         `not in ${given}, and so not renewed: ${missing.join(", ")}; add a host with --name`,
-      ]);
+      );
     }
     const shown = rows.map((row) => ({
       ...row,

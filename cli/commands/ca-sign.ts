@@ -13,11 +13,10 @@ import {
   readGrant,
   readTtl,
   ttlFlag,
-  warn,
 } from "../authority.ts";
 import { type Call, defineCommand, usageError, valueFlag } from "../command.ts";
 import { formatAge } from "../format.ts";
-import { print } from "../output.ts";
+import { print, warn } from "../output.ts";
 import { outputFile } from "../output-file.ts";
 import { knownPassphrase } from "../passphrase.ts";
 import { rightsRows } from "../rights.ts";

@@ -1,7 +1,6 @@
 import { shortId } from "../../core/names.ts";
-import { warn } from "../authority.ts";
 import { defineCommand } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warn } from "../output.ts";
 
 export const command = defineCommand({
   path: ["forget"],

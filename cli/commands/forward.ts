@@ -6,7 +6,7 @@ import { serviceKey } from "../../core/names.ts";
 import { closest } from "../../core/schema/closest.ts";
 import { formatHostPort } from "../../transport/addresses.ts";
 import { type Call, defineCommand, switchFlag, usageError } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warn } from "../output.ts";
 import { reading } from "../registration-flags.ts";
 import { readServiceName } from "../service-names.ts";
 import { formatTable, printable } from "../text-table.ts";
@@ -54,9 +54,10 @@ export const command = defineCommand({
 });
 
 /** A forward may be created before its service exists, which looks the same as a typo. */
-async function warnIfUnknown({ agent, terminal }: Call, service: string): Promise<void> {
+async function warnIfUnknown(call: Call, service: string): Promise<void> {
   // The forward exists: a failure of this lookup must not look like a failure to create it.
-  const services = await agent()
+  const services = await call
+    .agent()
     .get("/v1/services")
     .catch(() => undefined);
   if (services === undefined) return;
@@ -71,7 +72,7 @@ async function warnIfUnknown({ agent, terminal }: Call, service: string): Promis
     meant === undefined
       ? "the forward works once it exists"
       : `did you mean ${serviceKey(meant.namespace, meant.name)}?`;
-  terminal.err(`grapevine: warning: service ${service} does not exist yet; ${printable(advice)}\n`);
+  warn(call, `service ${service} does not exist yet; ${printable(advice)}`);
 }
 
 async function list(call: Call): Promise<number> {

@@ -3,10 +3,10 @@ import { resolve } from "node:path";
 import type { InstalledRow } from "../../agent/identity/administration.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { CertificateFile } from "../../transport/identity/certificate-file.ts";
-import { isoDate, warn } from "../authority.ts";
+import { isoDate } from "../authority.ts";
 import { type Call, defineCommand, switchFlag } from "../command.ts";
 import { type FoundHost, findHost, HOST_FLAGS } from "../host-identity.ts";
-import { print } from "../output.ts";
+import { print, warn } from "../output.ts";
 import { formatTable, type TableColumn } from "../text-table.ts";
 
 const ANSWER_TIMEOUT_MS = 60_000;
@@ -60,9 +60,7 @@ async function installHere(call: Call, host: FoundHost, file: CertificateFile): 
   const [{ dataDir }, notAfter] = [host, isoDate(certificate.notAfter)];
   const others = file.certificates.length > (isIssuer ? 2 : 1);
   if (others)
-    warn(call, [
-      "no agent is running here, so the other hosts have not received their certificates",
-    ]);
+    warn(call, "no agent is running here, so the other hosts have not received their certificates");
   return print(
     call,
     { dataDir, name, id, notAfter, isIssuer, roots },
@@ -80,7 +78,7 @@ async function installInMesh(call: Call, file: CertificateFile): Promise<number>
   const result = await call.agent().request("POST", "/v1/certificates", options);
   const { roots, rootsProblem, certificates } = result;
   if (rootsProblem !== "")
-    warn(call, [`the list of roots is not in force everywhere: ${rootsProblem}`]);
+    warn(call, `the list of roots is not in force everywhere: ${rootsProblem}`);
   print(call, result, () =>
     certificates.length === 0
       ? `the mesh trusts ${roots.join(", ")}\n`

@@ -9,9 +9,8 @@ import {
   surveyPorts,
 } from "../../agent/kubernetes/port-survey.ts";
 import { isRecord } from "../../core/trust/fields.ts";
-import { warn } from "../authority.ts";
 import { defineCommand, switchFlag, usageError } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warn } from "../output.ts";
 import { formatTable, type TableColumn } from "../text-table.ts";
 
 const SOURCE = "kubectl get namespaces,pods,services,accesspolicies -A -o json";

@@ -5,8 +5,7 @@ import type { MaintenanceEnd } from "../../agent/api/contract.ts";
 import { instanceName, listNames } from "../../observe/format.ts";
 import { type Call, defineCommand, usageError, valueFlag } from "../command.ts";
 import { INSTANCE_FLAG, onlyInstance } from "../only-instance.ts";
-import { print } from "../output.ts";
-import { warn } from "../policy-files.ts";
+import { print, warn } from "../output.ts";
 import { readInstanceId } from "../registration-flags.ts";
 import { readServiceName, shortName } from "../service-names.ts";
 

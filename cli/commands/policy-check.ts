@@ -9,8 +9,8 @@ import {
   usageError,
   valueFlag,
 } from "../command.ts";
-import { print } from "../output.ts";
-import { FILE_FLAGS, readPolicyFiles, warn } from "../policy-files.ts";
+import { print, warn } from "../output.ts";
+import { FILE_FLAGS, readPolicyFiles } from "../policy-files.ts";
 import { formatTable } from "../text-table.ts";
 
 /** A replay compares the routing of HTTP requests, and nothing else. */
@@ -41,7 +41,7 @@ export const command = defineCommand({
     const required = call.values.one("require");
     if (required !== undefined) return await checkRequired(call, required);
     const { objects, warnings, notices, unenforced } = await readPolicyFiles(call);
-    for (const warning of warnings) warn(call, warning);
+    warn(call, warnings);
     if (call.values.has("replay")) return await showReplay(call, objects);
     const count = objects.length === 1 ? "1 object" : `${objects.length} objects`;
     const result = {
@@ -61,7 +61,7 @@ async function checkRequired(call: Call, file: string): Promise<number> {
     throw usageError("--namespace applies to files; to narrow a requirement, give it `services`");
   }
   const files = values.has("file") ? await readPolicyFiles(call) : undefined;
-  for (const warning of files?.warnings ?? []) warn(call, warning);
+  warn(call, files?.warnings ?? []);
   const { showRequirements } = await import("../requirements.ts");
   return await showRequirements(call, file, files?.objects);
 }

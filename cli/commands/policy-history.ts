@@ -1,8 +1,7 @@
 /** `grapevine policy history`: lists the versions of a policy. */
 import { type Call, defineCommand, valueFlag } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warn } from "../output.ts";
 import { differencesOf, formatDifferences } from "../policy-differences.ts";
-import { warn } from "../policy-files.ts";
 import { fetchHistory, findVersion, NAMESPACE_FLAG, type NamedHistory } from "../policy-history.ts";
 import { type Cell, formatTable } from "../text-table.ts";
 

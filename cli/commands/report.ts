@@ -10,8 +10,8 @@ import {
   usageError,
   valueFlag,
 } from "../command.ts";
+import { warn } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
-import { warn } from "../policy-files.ts";
 import { formatCsv } from "../report/csv.ts";
 import { formatHtml } from "../report/html.ts";
 import { describePeriod, SECTION_NAMES, sectionsOf } from "../report/sections.ts";

@@ -2,9 +2,8 @@
 import { resolve } from "node:path";
 import type { RevocationEffect } from "../../agent/identity/revocation-effects.ts";
 import { listNames, plural } from "../../observe/format.ts";
-import { warn } from "../authority.ts";
 import { defineCommand } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warn } from "../output.ts";
 
 const NAMED_MAX = 20;
 

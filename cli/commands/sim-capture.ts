@@ -10,9 +10,8 @@ import { durationMs } from "../../rehearsal/files/amounts.ts";
 import { readMeshText } from "../../rehearsal/files/mesh-file.ts";
 import { Mesh } from "../../rehearsal/mesh.ts";
 import { defineCommand, pathFlag, usageError, valueFlag } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warn } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
-import { warn } from "../policy-files.ts";
 import { openRunner } from "../rehearsal/input.ts";
 import { printable } from "../text-table.ts";
 

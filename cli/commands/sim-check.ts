@@ -3,8 +3,7 @@ import { readScenarioText } from "../../rehearsal/files/scenario-file.ts";
 import { firstOrders, type Rehearsal, rehearse } from "../../rehearsal/rehearse.ts";
 import { worstOf } from "../../rehearsal/summary.ts";
 import { defineCommand } from "../command.ts";
-import { print } from "../output.ts";
-import { warn } from "../policy-files.ts";
+import { print, warn } from "../output.ts";
 import * as input from "../rehearsal/input.ts";
 import { EXIT_CODES, EXIT_CODES_HELP, formatRehearsal, toJson } from "../rehearsal/output.ts";
 
@@ -32,7 +31,7 @@ export const command = defineCommand({
     const rehearsals: Rehearsal[] = [];
     for (const question of questions) {
       const rehearsal = await rehearse(question, runner);
-      if (rehearsals.length === 0) for (const each of rehearsal.result.warnings) warn(call, each);
+      if (rehearsals.length === 0) warn(call, rehearsal.result.warnings);
       rehearsals.push(rehearsal);
       if (call.json) continue;
       call.terminal.out(`${formatRehearsal(rehearsal, question.scenario, call.terminal)}\n`);

@@ -3,8 +3,7 @@ import { formatDuration, listNames } from "../../observe/format.ts";
 import { describeRange, percent } from "../../rehearsal/report/words.ts";
 import { type Sweep, type SweepRow, sweep } from "../../rehearsal/sweep.ts";
 import { defineCommand, switchFlag } from "../command.ts";
-import { print } from "../output.ts";
-import { warn } from "../policy-files.ts";
+import { print, warn } from "../output.ts";
 import * as input from "../rehearsal/input.ts";
 import { paragraph } from "../rehearsal/output.ts";
 import type { Terminal } from "../terminal.ts";
@@ -34,7 +33,7 @@ export const command = defineCommand({
     await using runner = input.openRunner(call);
     const isFull = call.values.has("full");
     const result = await sweep({ file: changed ?? file, seeds, forMs, isFull }, runner);
-    for (const warning of result.warnings) warn(call, warning);
+    warn(call, result.warnings);
     return print(call, { seeds, ...result }, () =>
       formatSweep(result, seeds.length, call.terminal),
     );

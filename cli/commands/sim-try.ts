@@ -4,9 +4,8 @@ import { inputError } from "../../rehearsal/files/mesh-file.ts";
 import { firstOrders, rehearse } from "../../rehearsal/rehearse.ts";
 import { isDashboardBuilt, renderPage } from "../../rehearsal/report/page.ts";
 import { type Call, defineCommand, pathFlag, repeatedFlag, switchFlag } from "../command.ts";
-import { print } from "../output.ts";
+import { print, warn } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
-import { warn } from "../policy-files.ts";
 import * as input from "../rehearsal/input.ts";
 import { EXIT_CODES, EXIT_CODES_HELP, formatRehearsal, toJson } from "../rehearsal/output.ts";
 
@@ -49,7 +48,7 @@ export const command = defineCommand({
     await using runner = input.openRunner(call);
     if (changed) input.announceIfLong(call, "this", runner.secondsFor(firstOrders(question)));
     const rehearsal = await rehearse(question, runner);
-    for (const warning of rehearsal.result.warnings) warn(call, warning);
+    warn(call, rehearsal.result.warnings);
     if (!call.json) terminal.out(formatRehearsal(rehearsal, scenario, terminal));
     const measured = await real?.runForReal(call, mesh, scenario, seeds[0] as number);
     print(call, { ...toJson(rehearsal), ...(measured && { real: measured }) }, () => "");

@@ -15,8 +15,9 @@ import { Mesh } from "../../rehearsal/mesh.ts";
 import { readPlacement, withPlacements } from "../../rehearsal/placement.ts";
 import { Runner } from "../../rehearsal/runner.ts";
 import { type Call, type Flag, FlagReader, repeatedFlag, valueFlag } from "../command.ts";
+import { warn } from "../output.ts";
 import { readNumber } from "../plan-flags.ts";
-import { readPolicyFiles, readText, warn } from "../policy-files.ts";
+import { readPolicyFiles, readText } from "../policy-files.ts";
 
 const SEEDS = 5;
 const LONG_SECONDS = 600;
@@ -59,14 +60,14 @@ async function readPolicies(call: Call, namespace: string) {
     throw inputError(error.message);
   });
   if (objects.length === 0) throw inputError("--policy names no policies");
-  for (const warning of warnings) warn(call, warning);
+  warn(call, warnings);
   return objects;
 }
 
 export async function readSubject(call: Call): Promise<Subject> {
   const [path = ""] = call.positionals;
   const { warnings, ...file } = readMeshText(await readInput(call, path), path);
-  for (const warning of warnings) warn(call, warning);
+  warn(call, warnings);
   const mesh = new Mesh(file);
   const pseudonyms =
     file.spec.pseudonyms === undefined ? undefined : new Pseudonyms(file.spec.pseudonyms);

@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { assert } from "../../core/assert.ts";
-import { GrapevineError } from "../../core/errors.ts";
+import { wouldOverwrite } from "../../core/errors.ts";
 import { readCertificate } from "../../core/trust/certificate.ts";
 import { isNodeId, isRecord, isTrustDomain } from "../../core/trust/fields.ts";
 import { readIssuer } from "../../core/trust/issuer.ts";
@@ -42,10 +42,7 @@ export interface CertificateFile {
 export function refuseOverwriting(path: string, kind: "request" | "certificates"): void {
   if (!existsSync(path) || kindOf(readSecretFile(path, "choose another --output").bytes) === kind)
     return;
-  throw new GrapevineError(
-    "conflict",
-    `${path} already exists and would be overwritten; move it or choose another --output`,
-  );
+  throw wouldOverwrite(path);
 }
 
 /** Returns what the signed request says. */
