@@ -4,7 +4,7 @@
  */
 
 import type { AgentClient } from "../agent/api/agent-client.ts";
-import { GrapevineError } from "../core/errors.ts";
+import { GrapevineError, messageOf } from "../core/errors.ts";
 import { DEREGISTER_MS_MAX } from "../core/limits.ts";
 import type { ServiceName } from "../core/names.ts";
 import type { RegistrationBody } from "./registration-flags.ts";
@@ -76,7 +76,7 @@ export class Lease {
       await this.#agent.request("DELETE", this.#path, { timeoutMs });
     } catch (error) {
       if (error instanceof GrapevineError && error.short === "not_found") return;
-      this.#warn(`cannot remove the registration; it will expire: ${text(error)}`);
+      this.#warn(`cannot remove the registration; it will expire: ${messageOf(error)}`);
     }
   }
 
@@ -100,7 +100,7 @@ export class Lease {
   }
 
   #lost(error: unknown): void {
-    if (this.#healthy) this.#warn(`cannot renew the registration: ${text(error)}`);
+    if (this.#healthy) this.#warn(`cannot renew the registration: ${messageOf(error)}`);
     this.#healthy = false;
   }
 
@@ -108,8 +108,4 @@ export class Lease {
     if (!this.#healthy) this.#warn("the registration has been renewed");
     this.#healthy = true;
   }
-}
-
-function text(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

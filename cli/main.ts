@@ -5,7 +5,7 @@
 
 import { AgentClient } from "../agent/api/agent-client.ts";
 import { findSocket } from "../agent/config/paths.ts";
-import { GrapevineError, isLocalErrorCode, LOCAL_ERRORS } from "../core/errors.ts";
+import { GrapevineError, isLocalErrorCode, LOCAL_ERRORS, messageOf } from "../core/errors.ts";
 import { readArguments } from "./arguments.ts";
 import { COMMON_FLAGS, type Command, SOCKET_FLAG } from "./command.ts";
 import { commandHelp, describe, overview } from "./help.ts";
@@ -97,7 +97,7 @@ async function complete(words: readonly string[], terminal: Terminal): Promise<n
 
 function report(error: unknown, json: boolean, terminal: Terminal): number {
   const known = error instanceof GrapevineError ? error : undefined;
-  const message = error instanceof Error ? error.message : String(error);
+  const message = messageOf(error);
   const detail =
     known === undefined && error instanceof Error
       ? `this is a bug in grapevine: ${error.stack ?? message}`

@@ -4,7 +4,7 @@
  */
 import { accessSync, constants, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { GrapevineError } from "../core/errors.ts";
+import { GrapevineError, messageOf } from "../core/errors.ts";
 
 /** The absolute path of `file`; throws `invalid_argument` if it is not writable. */
 export function outputFile(what: string, file: string, folder: string): string {
@@ -36,8 +36,7 @@ export function writing<Result>(what: string, file: string, body: () => Result):
   try {
     return body();
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    const message = `cannot write the ${what} to "${file}": ${why}; choose a writable path`;
+    const message = `cannot write the ${what} to "${file}": ${messageOf(error)}; choose a writable path`;
     throw new GrapevineError("invalid_argument", message, { cause: error });
   }
 }

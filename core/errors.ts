@@ -167,3 +167,16 @@ export function wouldOverwrite(path: string): GrapevineError {
     `${path} already exists and would be overwritten; ${remedy}`,
   );
 }
+
+export function messageOf(thrown: unknown): string {
+  return thrown instanceof Error ? thrown.message : String(thrown);
+}
+
+/** The result of `read`, or undefined if it throws: for callers to whom the reason is of no use. */
+export function orUndefined<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

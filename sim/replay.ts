@@ -4,6 +4,7 @@
  * least informative kinds are dropped first, and the page says which.
  */
 
+import { orUndefined } from "../core/errors.ts";
 import { validatePlan } from "./plans/check.ts";
 import { upgradeEvent, upgradePlan } from "./plans/former-names.ts";
 
@@ -42,10 +43,6 @@ export function replayData(lines: readonly string[]): string | undefined {
 }
 
 function read(line: string | undefined): Line | undefined {
-  try {
-    const value: unknown = JSON.parse(line ?? "");
-    return typeof value === "object" && value !== null ? (value as Line) : undefined;
-  } catch {
-    return undefined;
-  }
+  const value: unknown = orUndefined(() => JSON.parse(line ?? ""));
+  return typeof value === "object" && value !== null ? (value as Line) : undefined;
 }

@@ -4,6 +4,7 @@
  */
 import { BlockList, isIP, isIPv4, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
+import { orUndefined } from "../core/errors.ts";
 
 export interface HostPort {
   /** IPv4, IPv6 without brackets (a zone such as "%eth0" may follow), or a DNS name. */
@@ -123,11 +124,7 @@ export function outwardHosts(interfaces = networkInterfaces()): string[] {
 
 /** Undefined if the process has no file descriptor left, which listing the interfaces needs. */
 export function readOutwardHosts(): string[] | undefined {
-  try {
-    return outwardHosts();
-  } catch {
-    return undefined;
-  }
+  return orUndefined(outwardHosts);
 }
 
 /** An address of a socket as the host's interfaces list it: IPv4 is not mapped into IPv6. */

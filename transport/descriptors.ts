@@ -1,6 +1,7 @@
 /** The limit of file descriptors, which Node does not reveal. Linux only. */
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
+import { orUndefined } from "../core/errors.ts";
 
 /** Descriptors that clients cannot take, so that the agent can still accept, and then close, their connections. */
 const RESERVED = 32;
@@ -27,10 +28,6 @@ export function isLastResort(socket: Socket | { readonly descriptor: number }): 
 }
 
 function readLimit(): number {
-  try {
-    const limits = readFileSync("/proc/self/limits", "utf8");
-    return Number(/^Max open files\s+(\d+)/m.exec(limits)?.[1] ?? 0);
-  } catch {
-    return 0;
-  }
+  const limits = orUndefined(() => readFileSync("/proc/self/limits", "utf8")) ?? "";
+  return Number(/^Max open files\s+(\d+)/m.exec(limits)?.[1] ?? 0);
 }

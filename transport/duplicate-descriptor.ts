@@ -1,4 +1,6 @@
 /** Gives a thread a descriptor of its own for a socket that the whole process has. Node has no dup(). */
+
+import { orUndefined } from "../core/errors.ts";
 import { loadKoffi } from "./koffi.ts";
 
 /** Linux only, where the number is the same on all processors. */
@@ -7,11 +9,7 @@ const FIRST_FREE = 3;
 
 /** False if the package koffi is missing, or on a system other than Linux. */
 export function canDuplicateDescriptors(): boolean {
-  try {
-    return process.platform === "linux" && loadKoffi() !== undefined;
-  } catch {
-    return false;
-  }
+  return orUndefined(() => process.platform === "linux" && loadKoffi() !== undefined) ?? false;
 }
 
 /** Closing the copy leaves the socket open. Programs that the agent starts do not inherit it. */

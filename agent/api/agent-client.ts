@@ -4,7 +4,12 @@
  */
 
 import * as http from "node:http";
-import { GrapevineError, isLocalErrorCode, isRequestErrorCode } from "../../core/errors.ts";
+import {
+  GrapevineError,
+  isLocalErrorCode,
+  isRequestErrorCode,
+  orUndefined,
+} from "../../core/errors.ts";
 import type { Method, PathOf, ResponseTo } from "./contract.ts";
 
 /** The local API answers immediately, except when joining or leaving. */
@@ -36,7 +41,7 @@ export class AgentClient {
     options: RequestOptions = {},
   ): Promise<ResponseTo<`${Verb} ${Path}`>> {
     const { status, text } = await this.#exchange(method, path, options);
-    const json = text === "" ? undefined : parseJson(text);
+    const json = orUndefined((): unknown => JSON.parse(text));
     if (status >= 200 && status < 300) return json as ResponseTo<`${Verb} ${Path}`>;
     throw problemError(status, json, text);
   }
@@ -142,14 +147,6 @@ function remedy(code: string | undefined): string {
     "  start one with `grapevine agent --dev` (or --identity FILE), or choose another socket " +
     "with --socket or GRAPEVINE_SOCKET"
   );
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text) as unknown;
-  } catch {
-    return undefined;
-  }
 }
 
 /** Converts a problem document (RFC 9457) to an error; other responses are quoted. */

@@ -14,7 +14,7 @@ import type { Server } from "node:net";
 import { connect } from "node:net";
 import { basename, dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { GrapevineError } from "../../core/errors.ts";
+import { GrapevineError, messageOf } from "../../core/errors.ts";
 import { makeFolder } from "../../transport/storage/make-folder.ts";
 import { refuseForeignFolder, SOCKET_PATH_BYTES_MAX } from "../config/paths.ts";
 
@@ -44,10 +44,9 @@ export async function listenOnSocketFile(
     return await make(server, options);
   } catch (error) {
     if (error instanceof GrapevineError) throw error;
-    const why = error instanceof Error ? error.message : String(error);
     throw new GrapevineError(
       "invalid_argument",
-      `cannot create the socket ${options.path}: ${why}; choose another path with --socket`,
+      `cannot create the socket ${options.path}: ${messageOf(error)}; choose another path with --socket`,
       { cause: error },
     );
   }

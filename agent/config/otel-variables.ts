@@ -2,6 +2,8 @@
  * Reads OpenTelemetry's environment variables by the types of its specification: an empty value is unset, and
  * an invalid one is ignored with a warning. It remembers what was read, so that the rest can be reported.
  */
+
+import { orUndefined } from "../../core/errors.ts";
 import type { Environment } from "./paths.ts";
 
 /** The largest integer that the specification asks for, and the longest delay of a timer. */
@@ -101,9 +103,5 @@ export class OtelVariables {
 
 /** Percent-encoded text; malformed sequences are kept as they are. */
 export function decoded(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
+  return orUndefined(() => decodeURIComponent(text)) ?? text;
 }

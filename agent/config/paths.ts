@@ -5,7 +5,7 @@
 import { existsSync, lstatSync, type Stats } from "node:fs";
 import { homedir, tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { GrapevineError } from "../../core/errors.ts";
+import { GrapevineError, orUndefined } from "../../core/errors.ts";
 
 /** sockaddr_un.sun_path without the terminating zero byte: 108 on Linux, 104 on macOS. */
 export const SOCKET_PATH_BYTES_MAX = process.platform === "darwin" ? 103 : 107;
@@ -26,12 +26,8 @@ export function hostFacts(): HostFacts {
 
 /** A user without $HOME or an entry in /etc/passwd has none; Docker then reports "/". */
 function home(): string | undefined {
-  try {
-    const folder = homedir();
-    return folder === "/" ? undefined : folder;
-  } catch {
-    return undefined;
-  }
+  const folder = orUndefined(homedir);
+  return folder === "/" ? undefined : folder;
 }
 
 /** Has a predictable name in a world-writable directory, so it must be checked before use. */

@@ -3,6 +3,7 @@
  * connections for which none is left are closed. Linux only.
  */
 import { readdirSync } from "node:fs";
+import { orUndefined } from "../../core/errors.ts";
 import { descriptorsMax } from "../../transport/descriptors.ts";
 
 const LOOK_MS = 5_000;
@@ -21,11 +22,7 @@ export function descriptorReader(): (() => DescriptorUse) | undefined {
   const max = descriptorsMax();
   if (max === undefined) return undefined;
   return () => {
-    try {
-      return { open: readdirSync("/proc/self/fd").length, max };
-    } catch {
-      return { open: max, max };
-    }
+    return { open: orUndefined(() => readdirSync("/proc/self/fd").length) ?? max, max };
   };
 }
 

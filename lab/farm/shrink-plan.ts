@@ -1,5 +1,5 @@
 /** Shrinks a failing plan with real runs, and writes a human-readable summary. */
-import { GrapevineError } from "../../core/errors.ts";
+import { GrapevineError, messageOf } from "../../core/errors.ts";
 import type { Violation } from "../../sim/checkers/checker.ts";
 import type { Plan, PlanEvent } from "../../sim/plans/plan.ts";
 import { type Shrinking, shrink } from "../../sim/plans/shrink.ts";
@@ -45,7 +45,7 @@ function violationsOf(plan: Plan): readonly Violation[] {
   try {
     return runPlan(plan).report.violations;
   } catch (error) {
-    const detail = error instanceof Error ? error.message : String(error);
+    const detail = messageOf(error);
     const statement = "a run completes";
     return [{ checker: "crash", statement, atMs: 0, detail, nodes: [] }];
   }

@@ -4,6 +4,7 @@
  * inode, and the descriptors of each process refer to the inodes of its sockets.
  */
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { orUndefined } from "../../core/errors.ts";
 
 const SOCKETS = "/proc/net/tcp";
 const LOOPBACK = "0100007F";
@@ -63,9 +64,5 @@ function socketsOf(pid: number): string[] {
 }
 
 function linkOf(path: string): string {
-  try {
-    return readlinkSync(path);
-  } catch {
-    return "";
-  }
+  return orUndefined(() => readlinkSync(path)) ?? "";
 }

@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { sortedRecord } from "../../core/collections/maps.ts";
+import { messageOf } from "../../core/errors.ts";
 import type { NodeId } from "../../core/types.ts";
 import { CHECKERS } from "../../sim/checkers/all.ts";
 import { Panel } from "../../sim/checkers/panel.ts";
@@ -281,7 +282,7 @@ class RealRun {
       return disagreements(listings, this.#registrations.acknowledged);
     } catch (error) {
       if (this.#over.signal.aborted) throw error;
-      return [error instanceof Error ? error.message : String(error)];
+      return [messageOf(error)];
     }
   }
 

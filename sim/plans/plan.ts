@@ -4,7 +4,7 @@
  * from the plan and its seed, so a plan can be saved, shared, shrunk and run again.
  */
 
-import { GrapevineError } from "../../core/errors.ts";
+import { GrapevineError, messageOf } from "../../core/errors.ts";
 import type { RegisteredProtocol } from "../../core/types.ts";
 import { type Plan, validatePlan } from "./check.ts";
 import { upgradePlan } from "./former-names.ts";
@@ -40,8 +40,7 @@ export function parsePlan(text: string, source: string, parseJson = JSON.parse):
     value = upgradePlan(parseJson(text));
   } catch (error) {
     if (error instanceof GrapevineError) throw error;
-    const why = error instanceof Error ? error.message : String(error);
-    throw invalid(source, `it is not JSON: ${why}`);
+    throw invalid(source, `it is not JSON: ${messageOf(error)}`);
   }
   const fault = validatePlan(value);
   if (fault !== undefined) throw invalid(source, fault);

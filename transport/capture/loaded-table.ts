@@ -1,5 +1,6 @@
 /** One table in one namespace. After the first load, only differences are sent. */
 import { randomInt } from "node:crypto";
+import { orUndefined } from "../../core/errors.ts";
 import { LibraryCrash } from "./foreign-sets.ts";
 import { within } from "./namespaces.ts";
 import { canRun, NftablesSession, runNftables } from "./nftables.ts";
@@ -68,11 +69,11 @@ export class LoadedTable {
   }
 
   #isPresent(): boolean {
-    try {
-      return this.#run(`list set inet ${this.#name} stamp`).includes(this.#stamp.toString(16));
-    } catch {
-      return false;
-    }
+    return (
+      orUndefined(() =>
+        this.#run(`list set inet ${this.#name} stamp`).includes(this.#stamp.toString(16)),
+      ) ?? false
+    );
   }
 
   /** False if the commands fail. */

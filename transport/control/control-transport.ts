@@ -6,7 +6,7 @@
 import { lookup } from "node:dns/promises";
 import type { Connection, Stream } from "@libp2p/interface";
 import { assert } from "../../core/assert.ts";
-import { GrapevineError } from "../../core/errors.ts";
+import { GrapevineError, messageOf } from "../../core/errors.ts";
 import { CONTROL_PACKET_BYTES_MAX } from "../../core/limits.ts";
 import type { CloseReason, ControlListener } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
@@ -175,7 +175,7 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
     assert(this.#options.topics.includes(topic), `a topic that was named at the start: ${topic}`);
     this.#events.during(() => {
       this.#node?.gossip.publish(topic, message).catch((error: unknown) => {
-        const detail = error instanceof Error ? error.message : String(error);
+        const detail = messageOf(error);
         this.#options.report({ kind: "publish_failed", topic, detail });
       });
     });

@@ -19,7 +19,7 @@ import { tcp } from "@libp2p/tcp";
 import { yamux } from "@libp2p/yamux";
 import { type Multiaddr, multiaddr } from "@multiformats/multiaddr";
 import { createLibp2p, type Libp2pOptions } from "libp2p";
-import { GrapevineError } from "../../core/errors.ts";
+import { GrapevineError, messageOf } from "../../core/errors.ts";
 import { HANDSHAKES_MAX, MEMBERS_MAX } from "../../core/limits.ts";
 import {
   formatHostPort,
@@ -228,7 +228,7 @@ function listeningPort(components: Components, bind: HostPort): number {
 }
 
 function listenError(bind: HostPort, cause: unknown): GrapevineError {
-  const text = cause instanceof Error ? cause.message : String(cause);
+  const text = messageOf(cause);
   const address = formatHostPort(bind.host, bind.port);
   if (text.includes("EADDRINUSE")) {
     return new GrapevineError(

@@ -4,6 +4,7 @@
  */
 import { readFileSync, statSync } from "node:fs";
 import { isIP } from "node:net";
+import { orUndefined } from "../../core/errors.ts";
 import type { HostPort } from "../addresses.ts";
 
 export const RESOLV_CONF = "/etc/resolv.conf";
@@ -81,9 +82,5 @@ export function modifiedAt(path: string): string {
 }
 
 function nameserversIn(path: string): string[] {
-  try {
-    return readNameservers(readFileSync(path, "utf8"));
-  } catch {
-    return [];
-  }
+  return orUndefined(() => readNameservers(readFileSync(path, "utf8"))) ?? [];
 }

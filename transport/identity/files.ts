@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname } from "node:path";
-import { GrapevineError } from "../../core/errors.ts";
+import { GrapevineError, messageOf, orUndefined } from "../../core/errors.ts";
 import { decodeFileText, explainForeignSyntax } from "../../core/file-text.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { readAtMost } from "../read-at-most.ts";
@@ -52,7 +52,7 @@ export function readSecretFile(path: string, remedy: string): ReadFile {
       missing ? "identity_missing" : "identity_invalid",
       missing
         ? `${path} does not exist; ${remedy}`
-        : `cannot read ${path}: ${message(cause)}${owner}`,
+        : `cannot read ${path}: ${messageOf(cause)}${owner}`,
       { cause },
     );
   }
@@ -70,7 +70,7 @@ export function readSecretFile(path: string, remedy: string): ReadFile {
     };
   } catch (cause) {
     if (cause instanceof GrapevineError) throw cause;
-    throw invalid(path, message(cause), remedy);
+    throw invalid(path, messageOf(cause), remedy);
   } finally {
     closeSync(file);
   }
@@ -111,7 +111,7 @@ function whyNotJson(text: string, cause: unknown): string {
     const foreign = explainForeignSyntax(line.trim());
     if (foreign !== undefined) return `it is not JSON at line ${at + 1}: ${foreign}`;
   }
-  const line = /\(line (\d+) column \d+\)$/.exec(message(cause))?.[1];
+  const line = /\(line (\d+) column \d+\)$/.exec(messageOf(cause))?.[1];
   const place = line === undefined ? "" : ` at line ${line}`;
   return `it is not JSON${place} (truncated, edited, or another kind of file)`;
 }
@@ -128,23 +128,13 @@ export function readDocument(
 /** Writes a document as writeSecretFile does. Throws `data_dir_invalid`. */
 export function writeDocument(path: string, kind: IdentityFileKind, fields: object): void {
   const document = { grapevine: kind, version: FILE_VERSION, ...fields };
-  try {
-    writeSecretFile(path, `${JSON.stringify(document, null, 2)}\n`);
-  } catch (cause) {
-    throw new GrapevineError("data_dir_invalid", `cannot write ${path}: ${message(cause)}`, {
-      cause,
-    });
-  }
+  writing(path, () => writeSecretFile(path, `${JSON.stringify(document, null, 2)}\n`));
 }
 
 /** The kind that a file claims to be; undefined if it is not one of these documents. */
 export function kindOf(bytes: Uint8Array): unknown {
-  try {
-    const document: unknown = JSON.parse(decodeFileText(bytes));
-    return isRecord(document) ? document["grapevine"] : undefined;
-  } catch {
-    return undefined;
-  }
+  const document: unknown = orUndefined(() => JSON.parse(decodeFileText(bytes)));
+  return isRecord(document) ? document["grapevine"] : undefined;
 }
 
 /** Decodes a list of base64 fields; undefined if one is invalid. */
@@ -185,12 +175,18 @@ export function writeSecretFile(path: string, text: string, exclusive = false): 
   flushFolder(dirname(path));
 }
 
-export function invalid(path: string, why: string, remedy: string): GrapevineError {
-  return new GrapevineError("identity_invalid", `${path} is invalid: ${why}; ${remedy}`);
+/** Throws `data_dir_invalid` if `write` fails. */
+export function writing(what: string, write: () => void, remedy?: string): void {
+  try {
+    write();
+  } catch (cause) {
+    const why = remedy === undefined ? messageOf(cause) : `${messageOf(cause)}; ${remedy}`;
+    throw new GrapevineError("data_dir_invalid", `cannot write ${what}: ${why}`, { cause });
+  }
 }
 
-export function message(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
+export function invalid(path: string, why: string, remedy: string): GrapevineError {
+  return new GrapevineError("identity_invalid", `${path} is invalid: ${why}; ${remedy}`);
 }
 
 /** Makes a rename durable. */

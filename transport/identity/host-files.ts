@@ -9,6 +9,7 @@
  */
 import { existsSync, lchownSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { orUndefined } from "../../core/errors.ts";
 import { isNodeId, isRecord, isText, isTime, isTrustDomain } from "../../core/trust/fields.ts";
 import { isListOf } from "../../core/trust/patterns.ts";
 import { ROOTS_MAX } from "../../core/trust/roots.ts";
@@ -121,11 +122,8 @@ export class HostFiles {
 
   /** Other agents hold the same, so a damaged file counts as empty. */
   readHeld(): readonly Uint8Array[] {
-    try {
-      return base64List(readDocument(this.pathOf("held"), "held", "")["certificates"]) ?? [];
-    } catch {
-      return [];
-    }
+    const document = orUndefined(() => readDocument(this.pathOf("held"), "held", ""));
+    return base64List(document?.["certificates"]) ?? [];
   }
 
   writeHeld(certificates: readonly Uint8Array[]): void {

@@ -16,7 +16,7 @@ import {
   type RevokedCertificate,
 } from "../../core/trust/revocations.ts";
 import type { NodeId } from "../../core/types.ts";
-import { base64Field, FILE_VERSION, message, toBase64 } from "./files.ts";
+import { base64Field, FILE_VERSION, toBase64, writing } from "./files.ts";
 
 const ISSUED_FILE = "issued.jsonl";
 /** Apart from ISSUED_FILE, whose lines earlier releases take for the certificates of nodes. */
@@ -151,13 +151,6 @@ export function recordDelegation(dir: string, kind: Delegated["kind"], signed: U
 }
 
 function append(ledger: string, entry: object, why: string): void {
-  try {
-    appendFileSync(ledger, `${JSON.stringify(entry)}\n`, { mode: 0o600, flush: true });
-  } catch (cause) {
-    throw new GrapevineError(
-      "data_dir_invalid",
-      `cannot write ${ledger}: ${message(cause)}; ${why}`,
-      { cause },
-    );
-  }
+  const line = `${JSON.stringify(entry)}\n`;
+  writing(ledger, () => appendFileSync(ledger, line, { mode: 0o600, flush: true }), why);
 }

@@ -8,7 +8,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import type { PrivateKey } from "@libp2p/interface";
-import { GrapevineError } from "../../core/errors.ts";
+import { GrapevineError, messageOf } from "../../core/errors.ts";
 import type { Signer } from "../../core/seams.ts";
 import {
   checkCertificate,
@@ -18,7 +18,7 @@ import {
 import type { NodeId, WallMillis } from "../../core/types.ts";
 import { newSerial } from "./authority.ts";
 import { type Bundle, formatBundle, readBundle } from "./bundle.ts";
-import { invalid, message, writeSecretFile } from "./files.ts";
+import { invalid, writeSecretFile, writing } from "./files.ts";
 import { KeySigner, KeyVerifier, newSeed } from "./signing.ts";
 
 export interface NodeIdentity {
@@ -126,28 +126,10 @@ export function developmentIdentity(options: DevelopmentOptions): LoadedIdentity
   );
   const roots = [authority.id];
   if (kept.seed === undefined) {
-    try {
-      writeSecretFile(path, formatBundle({ trustDomain, seed, certificate, roots }));
-    } catch (cause) {
-      throw new GrapevineError(
-        "data_dir_invalid",
-        `cannot write ${path}: ${message(cause)}; choose another directory with --data-dir`,
-        { cause },
-      );
-    }
+    const bundle = formatBundle({ trustDomain, seed, certificate, roots });
+    writing(path, () => writeSecretFile(path, bundle), "choose another directory with --data-dir");
   }
-  const identity: NodeIdentity = {
-    id: signer.id,
-    privateKey: toLibp2pKey(seed, signer),
-    certificate,
-    trustDomain,
-    roots,
-    name,
-    zone,
-    region,
-    dev: true,
-    signer,
-  };
+  const identity = { ...identityOf({ trustDomain, seed, certificate, roots }), dev: true };
   return { identity, warnings: [DEVELOPMENT_WARNING, ...kept.warnings] };
 }
 
@@ -167,7 +149,7 @@ function keptDevelopmentSeed(path: string): {
     const { seed, warnings } = readBundle(path);
     return { seed, warnings };
   } catch (cause) {
-    const why = `${message(cause)}. A new development identity is created`;
+    const why = `${messageOf(cause)}. A new development identity is created`;
     return { seed: undefined, warnings: [why] };
   }
 }

@@ -1,7 +1,7 @@
 /** An agent's data directory: accessible only to its owner, and used by one agent at a time. */
 import { accessSync, chmodSync, constants, existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { GrapevineError } from "../../core/errors.ts";
+import { GrapevineError, messageOf } from "../../core/errors.ts";
 import { type HeldLock, lockHolder, tryLock } from "./directory-lock.ts";
 import { checkFolder, makeFolder } from "./make-folder.ts";
 
@@ -60,10 +60,9 @@ function lockOf(path: string): HeldLock {
 }
 
 export function unusable(path: string, cause: unknown): GrapevineError {
-  const why = cause instanceof Error ? cause.message : String(cause);
   return new GrapevineError(
     "data_dir_invalid",
-    `cannot use the data directory ${path}: ${why}; ${REMEDY}`,
+    `cannot use the data directory ${path}: ${messageOf(cause)}; ${REMEDY}`,
     { cause },
   );
 }

@@ -5,7 +5,7 @@
  */
 import { chmodSync, existsSync, renameSync, statSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
-import { GrapevineError } from "../../core/errors.ts";
+import { GrapevineError, messageOf } from "../../core/errors.ts";
 
 /** How long a write waits for another process, such as a backup. */
 export const BUSY_TIMEOUT_MS = 2_000;
@@ -53,7 +53,7 @@ export function openDatabase(path: string, formatMax = FIRST_FORMAT): OpenedData
   } catch (error) {
     if (!isCorruption(error)) throw error;
     const aside = setAside(path);
-    const why = (error instanceof Error ? error.message : String(error)).replaceAll(/\s+/g, " ");
+    const why = messageOf(error).replaceAll(/\s+/g, " ");
     return {
       database: openChecked(path, formatMax),
       warning: `${path} was damaged (${why}) and has been moved to ${aside}; ${WITHOUT_EARLIER}`,

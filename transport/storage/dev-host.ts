@@ -9,7 +9,7 @@ import net from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { GrapevineError } from "../../core/errors.ts";
+import { GrapevineError, messageOf } from "../../core/errors.ts";
 import { isLabel } from "../../core/names.ts";
 import { isCorruption } from "./database.ts";
 import { type HeldLock, tryLock } from "./directory-lock.ts";
@@ -124,10 +124,9 @@ function checkRegistry(registryDir: string): void {
 }
 
 function unusableRegistry(registryDir: string, cause: unknown): GrapevineError {
-  const why = cause instanceof Error ? cause.message : String(cause);
   return new GrapevineError(
     "data_dir_invalid",
-    `cannot use ${registryDir}, where development agents coordinate names: ${why}; remove it, ` +
+    `cannot use ${registryDir}, where development agents coordinate names: ${messageOf(cause)}; remove it, ` +
       "set TMPDIR, or name the agent with --name",
     { cause },
   );

@@ -6,6 +6,7 @@
  */
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
+import { orUndefined } from "../../core/errors.ts";
 
 const SQLITE_BUSY = 5;
 /** Prevents garbage collection of the handles, which would release their locks. */
@@ -39,12 +40,8 @@ export function tryLock(path: string): HeldLock | undefined {
 
 /** The pid of the holder, if known. */
 export function lockHolder(path: string): number | undefined {
-  try {
-    const pid = Number(readFileSync(holderPath(path), "utf8"));
-    return Number.isSafeInteger(pid) && pid > 0 ? pid : undefined;
-  } catch {
-    return undefined;
-  }
+  const pid = Number(orUndefined(() => readFileSync(holderPath(path), "utf8")));
+  return Number.isSafeInteger(pid) && pid > 0 ? pid : undefined;
 }
 
 function holderPath(path: string): string {

@@ -4,15 +4,12 @@
  */
 import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
+import { orUndefined } from "../../core/errors.ts";
 
 /** 0 if it is missing or invalid. */
 export function readEpoch(path: string): number {
-  try {
-    const epoch = Number(readFileSync(path, "utf8"));
-    return Number.isSafeInteger(epoch) && epoch > 0 ? epoch : 0;
-  } catch {
-    return 0;
-  }
+  const epoch = Number(orUndefined(() => readFileSync(path, "utf8")));
+  return Number.isSafeInteger(epoch) && epoch > 0 ? epoch : 0;
 }
 
 /** Writes the epoch atomically and durably. */

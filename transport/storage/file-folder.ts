@@ -5,6 +5,7 @@
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { mkdir, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { orUndefined } from "../../core/errors.ts";
 
 export interface FolderEntry {
   readonly name: string;
@@ -47,11 +48,7 @@ export class FileFolder {
 
   /** Undefined if the file is missing or damaged. */
   readJson(name: string): unknown {
-    try {
-      return JSON.parse(new TextDecoder().decode(this.read(name)));
-    } catch {
-      return undefined;
-    }
+    return orUndefined(() => JSON.parse(new TextDecoder().decode(this.read(name))));
   }
 
   write(name: string, bytes: Uint8Array): void {

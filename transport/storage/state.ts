@@ -5,7 +5,7 @@
 import { statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { DatabaseSync } from "node:sqlite";
-import { GrapevineError } from "../../core/errors.ts";
+import { GrapevineError, messageOf, orUndefined } from "../../core/errors.ts";
 import { MEMBERS_MAX } from "../../core/limits.ts";
 import type { NodeId } from "../../core/types.ts";
 import type {
@@ -369,10 +369,9 @@ export class AgentState {
   }
 
   #failure(what: string, cause: unknown): GrapevineError {
-    const why = cause instanceof Error ? cause.message : String(cause);
     return new GrapevineError(
       "storage_failed",
-      `cannot access ${what} in ${this.#dir}: ${why}; check the disk's free space and health`,
+      `cannot access ${what} in ${this.#dir}: ${messageOf(cause)}; check the disk's free space and health`,
       { cause },
     );
   }
@@ -393,10 +392,5 @@ function inodeOf(path: string): number | undefined {
 
 /** Undefined for rows damaged on disk. */
 function parsed(document: unknown): unknown {
-  if (typeof document !== "string") return undefined;
-  try {
-    return JSON.parse(document) as unknown;
-  } catch {
-    return undefined;
-  }
+  return typeof document === "string" ? orUndefined(() => JSON.parse(document)) : undefined;
 }

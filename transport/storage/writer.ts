@@ -2,6 +2,7 @@
 import { createRequire } from "node:module";
 import type { DatabaseSync } from "node:sqlite";
 import { Worker } from "node:worker_threads";
+import { orUndefined } from "../../core/errors.ts";
 import { threadEnvironment } from "../thread-environment.ts";
 import { type Change, change } from "./database.ts";
 import { type Answer, perform, type Task } from "./write-task.ts";
@@ -19,7 +20,7 @@ export class Writer {
   readonly #path: string;
   readonly #database: DatabaseSync;
   /** Undefined in programs that bundle Grapevine into a file: there, this thread writes. */
-  readonly #file = threadFile();
+  readonly #file = orUndefined(() => createRequire(import.meta.url).resolve("#storage-thread"));
   /** In the order in which they are executed. */
   readonly #waiting = new Map<number, Waiting>();
   #worker: Worker | undefined;
@@ -122,13 +123,5 @@ export class Writer {
     }
     if ("rows" in answer) waiting?.resolve(answer.rows);
     else waiting?.reject(new Error(answer.failure));
-  }
-}
-
-function threadFile(): string | undefined {
-  try {
-    return createRequire(import.meta.url).resolve("#storage-thread");
-  } catch {
-    return undefined;
   }
 }

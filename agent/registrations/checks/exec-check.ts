@@ -6,6 +6,7 @@
 
 import type { ChildProcess } from "node:child_process";
 import { spawn } from "node:child_process";
+import { messageOf } from "../../../core/errors.ts";
 import { describeTarget } from "../registration.ts";
 import type { CheckResult, CheckTask } from "./run-check.ts";
 
@@ -82,8 +83,4 @@ function keepOutput(child: ChildProcess): () => string {
     const text = Buffer.from(kept.slice(0, OUTPUT_BYTES_MAX), "latin1").toString();
     return text.replace(/[\p{Cc}\s]+/gu, " ").trim();
   };
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

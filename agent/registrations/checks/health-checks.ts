@@ -3,6 +3,8 @@
  * jitter. Runs of a check never overlap, and the total is limited, so that a thousand checks do not
  * overload the host that they observe. check-state.ts interprets the results.
  */
+
+import { messageOf } from "../../../core/errors.ts";
 import type { Clock, Random, Timer } from "../../../core/seams.ts";
 import type { CheckStatus } from "./check-state.ts";
 import { CheckState } from "./check-state.ts";
@@ -115,7 +117,7 @@ export class HealthChecks {
     try {
       result = await runCheck(check.task, controller.signal);
     } catch (error) {
-      result = { ok: false, message: error instanceof Error ? error.message : String(error) };
+      result = { ok: false, message: messageOf(error) };
     }
     timeout.cancel();
     check.running = undefined;

@@ -4,6 +4,7 @@
  * no sockets or processes behind.
  */
 
+import { messageOf } from "../../../core/errors.ts";
 import type { ServiceProtocol } from "../../../core/types.ts";
 import { dial } from "../../../transport/http/dial.ts";
 import type { CheckSpec, LocalTarget } from "../registration.ts";
@@ -89,6 +90,6 @@ function reasonOf(error: unknown): string {
     case "ERR_SSL_WRONG_VERSION_NUMBER":
       return "the TLS handshake failed; if the instance speaks no TLS, use an http or grpc check";
     default:
-      return first instanceof Error ? first.message : String(first);
+      return messageOf(first);
   }
 }

@@ -1,4 +1,6 @@
 /** Reads what a collector answers: a partial success, or the google.rpc.Status of a failure. */
+
+import { orUndefined } from "../../../core/errors.ts";
 import type { Answer } from "./collector.ts";
 
 /** The message ends up in the log. */
@@ -47,11 +49,7 @@ export function shortened(message: unknown): string {
 }
 
 function jsonOf(body: Buffer): Record<string, unknown> {
-  try {
-    return objectOf(JSON.parse(body.toString()));
-  } catch {
-    return {};
-  }
+  return orUndefined(() => objectOf(JSON.parse(body.toString()))) ?? {};
 }
 
 function objectOf(value: unknown): Record<string, unknown> {
