@@ -79,3 +79,8 @@ export function describeUnheard({ silent = [], notAsked = [] }: Partial<Unheard>
 export function troubleshootingOf(rule: string): string {
   return `docs/guides/troubleshooting.md#${rule}`;
 }
+
+/** For the text and the attributes of a page. */
+export function escaped(text: string): string {
+  return text.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
+}

@@ -4,6 +4,7 @@
  * need not verify it again; anything else goes to the real verifier.
  */
 
+import { isEqual } from "../core/collections/byte-arrays.ts";
 import { makeRoom } from "../core/collections/maps.ts";
 import type { Signer, Verifier } from "../core/seams.ts";
 import type { NodeId } from "../core/types.ts";
@@ -69,10 +70,4 @@ function keyOf(signature: Uint8Array): number {
   let key = 0;
   for (let at = 0; at < 6; at += 1) key = key * 256 + (signature[at] ?? 0);
   return key;
-}
-
-function isEqual(one: Uint8Array, other: Uint8Array): boolean {
-  if (one.length !== other.length) return false;
-  for (let at = 0; at < one.length; at += 1) if (one[at] !== other[at]) return false;
-  return true;
 }

@@ -4,6 +4,7 @@
  * end when the agent stops.
  */
 import { randomBytes } from "node:crypto";
+import { evictOldest } from "../../core/collections/maps.ts";
 import type { Clock } from "../../core/seams.ts";
 
 const CODE_MS = 60_000;
@@ -52,8 +53,7 @@ export class Sessions {
   #keep(kept: Map<string, number>, forMs: number): string {
     const secret = randomBytes(24).toString("base64url");
     kept.set(secret, this.#clock.now() + forMs);
-    const [oldest] = kept.keys();
-    if (kept.size > KEPT_MAX && oldest !== undefined) kept.delete(oldest);
+    evictOldest(kept, KEPT_MAX);
     return secret;
   }
 

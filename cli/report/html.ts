@@ -1,5 +1,6 @@
 /** A report as one page that loads nothing and runs nothing. */
 import type { Report } from "../../agent/audit/report.ts";
+import { escaped } from "../../observe/format.ts";
 import { describePeriod, type Row, type Section, textOf } from "./sections.ts";
 
 const STYLE = `
@@ -55,8 +56,4 @@ function formatSection({ name, title, note, columns, rows }: Section): string {
   const body = rows.map((row) => `<tr>${cells(row)}</tr>`).join("\n");
   const table = `<table>\n<thead><tr>${head.join("")}</tr></thead>\n<tbody>\n${body}\n</tbody>\n</table>`;
   return `<section id="${name}">\n<h2>${title}</h2>\n<p>${escaped(note)}</p>\n${rows.length === 0 ? "<div>None.</div>" : table}\n</section>`;
-}
-
-function escaped(text: string): string {
-  return text.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
 }

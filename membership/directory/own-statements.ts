@@ -6,6 +6,7 @@
  */
 import { assert } from "../../core/assert.ts";
 import { encode } from "../../core/codec.ts";
+import { isEqual } from "../../core/collections/byte-arrays.ts";
 import type { Random, Signer } from "../../core/seams.ts";
 import type { Millis, NodeId, WallMillis } from "../../core/types.ts";
 import type { InstanceEntry, OwnerDocument } from "./document.ts";
@@ -225,8 +226,4 @@ function isSameContent(one: OwnContent, other: OwnContent): boolean {
     isSame({ ...one, instances: [] }, { ...other, instances: [] }) &&
     one.instances.every((entry, at) => isSame(entry, other.instances[at]))
   );
-}
-
-function isEqual(one: Uint8Array, other: Uint8Array): boolean {
-  return one.length === other.length && one.every((byte, at) => byte === other[at]);
 }

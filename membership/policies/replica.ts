@@ -6,6 +6,8 @@
  * Compiling the policies and comparing stores take time in proportion to their number. A large store
  * therefore does both at intervals while statements pour in, not for each packet.
  */
+
+import { batchesOf } from "../../core/collections/byte-arrays.ts";
 import type { PolicyDocument, PolicyKey, PolicyObject } from "../../core/policy.ts";
 import type { Random, Verifier } from "../../core/seams.ts";
 import { CLOCK_TOLERANCE_MS } from "../../core/trust/certificate.ts";
@@ -386,16 +388,6 @@ function isDocument(statement: PolicyStatement): statement is PolicyStatement & 
 }
 
 function batches(statements: readonly PolicyStatement[]): Uint8Array[][] {
-  const all: Uint8Array[][] = [];
-  let bytes = 0;
-  for (const { message } of statements) {
-    const last = all.at(-1);
-    bytes += message.length;
-    if (last !== undefined && bytes <= ANSWER_BYTES_MAX) last.push(message);
-    else {
-      all.push([message]);
-      bytes = message.length;
-    }
-  }
-  return all;
+  const messages = statements.map(({ message }) => message);
+  return batchesOf(messages, ANSWER_BYTES_MAX);
 }

@@ -4,6 +4,7 @@
  * shows that they know these packets get any, and a mesh that has neither sends nothing.
  */
 import { decode, encode } from "../../core/codec.ts";
+import { batchesOf } from "../../core/collections/byte-arrays.ts";
 import type { Random } from "../../core/seams.ts";
 import { isListOf } from "../../core/trust/patterns.ts";
 import type { Millis, NodeId } from "../../core/types.ts";
@@ -79,16 +80,5 @@ export function readStatements(packet: Uint8Array): readonly Uint8Array[] {
 }
 
 function packetsOf(statements: readonly Uint8Array[]): Uint8Array[] {
-  const batches: Uint8Array[][] = [];
-  let bytes = 0;
-  for (const statement of statements) {
-    const last = batches.at(-1);
-    bytes += statement.length;
-    if (last !== undefined && bytes <= PACKET_BYTES_MAX) last.push(statement);
-    else {
-      batches.push([statement]);
-      bytes = statement.length;
-    }
-  }
-  return batches.map((batch) => new Uint8Array(encode(batch)));
+  return batchesOf(statements, PACKET_BYTES_MAX).map((batch) => new Uint8Array(encode(batch)));
 }

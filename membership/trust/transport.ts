@@ -2,6 +2,8 @@
  * Sits between the control transport and the control loop. It takes the packets about certificates and
  * roots, and keeps those of forgers from being read at all.
  */
+
+import { tagged } from "../../core/collections/byte-arrays.ts";
 import type { Clock, CloseReason, ControlListener, ControlTransport } from "../../core/seams.ts";
 import { readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { NodeId } from "../../core/types.ts";
@@ -30,10 +32,7 @@ export function sendTrustPacket(
   peer: NodeId,
   packet: Uint8Array,
 ): void {
-  const whole = new Uint8Array(packet.length + 1);
-  whole[0] = TRUST_PACKET;
-  whole.set(packet, 1);
-  transport.send(peer, whole);
+  transport.send(peer, tagged(TRUST_PACKET, packet));
 }
 
 /** Returns the listener for the transport, which passes the rest on to `loop`. */

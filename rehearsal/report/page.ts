@@ -1,6 +1,6 @@
 /** The report as one file: results, charts, and the agents' dashboard, answered from recorded frames. */
 import { pageFiles } from "../../dashboard/page-files.ts";
-import { formatClock } from "../../observe/format.ts";
+import { escaped, formatClock } from "../../observe/format.ts";
 import type { Scenario } from "../files/scenario-file.ts";
 import type { Sights } from "../onlooker.ts";
 import type { Rehearsal, Variant } from "../rehearse.ts";
@@ -37,10 +37,6 @@ window.fetch = async (address) => {
   const body = pathname === "/v1/mesh/timeline" ? sights.timeline : frame.answers[pathname];
   return Response.json(body ?? { detail: "A rehearsal does not record this" }, { status: body ? 200 : 404 });
 };`;
-
-function escaped(text: string): string {
-  return text.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
-}
 
 function article(title: string, variant: Variant, rehearsal: Rehearsal): string {
   const variants = words.variantsOf(rehearsal).map((each) => each.variant);

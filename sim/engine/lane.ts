@@ -40,10 +40,6 @@ export class Lane {
     return this.#waiting.length - this.#head;
   }
 
-  get busyUntil(): number {
-    return this.#busyUntil;
-  }
-
   /** Ends the process and drops all its pending events. */
   end(): void {
     this.#isOver = true;

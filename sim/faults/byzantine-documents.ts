@@ -3,6 +3,8 @@
  * the nodes that do, and claim differences where there are none. Everything carries their own valid
  * signature, so only the receiver's validation protects the store.
  */
+
+import { tagged } from "../../core/collections/byte-arrays.ts";
 import { ENVELOPE_KINDS, sealEnvelope } from "../../core/trust/envelope.ts";
 import {
   decodeSyncPacket,
@@ -116,9 +118,5 @@ export function withFalseDigest(packet: Uint8Array, draw: (bound: number) => num
     changed = { ...content, items };
   }
   if (changed === content || changed.kind === "unknown") return packet;
-  const encoded = encodeSyncPacket(changed);
-  const whole = new Uint8Array(encoded.length + 1);
-  whole[0] = DIRECTORY_PACKET;
-  whole.set(encoded, 1);
-  return whole;
+  return tagged(DIRECTORY_PACKET, encodeSyncPacket(changed));
 }

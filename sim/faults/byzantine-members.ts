@@ -2,6 +2,8 @@
  * A member that lies about other members. Its signature and certificate are valid, so only the
  * rules of the failure detector protect the others.
  */
+
+import { tagged } from "../../core/collections/byte-arrays.ts";
 import type { Signer } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { MemberView } from "../../core/view.ts";
@@ -95,7 +97,7 @@ export function selective(packet: Uint8Array, to: number): readonly Uint8Array[]
   if (to % 2 === 1) return [];
   const content = decodeMemberPacket(packet.subarray(1));
   if (content?.kind !== "answer") return [packet];
-  return [tagged(encodeMemberPacket({ ...content, answered: false }))];
+  return [tagged(MEMBERSHIP_PACKET, encodeMemberPacket({ ...content, answered: false }))];
 }
 
 /** Creates announcements of ever new identities, none of which has a certificate. */
@@ -132,12 +134,8 @@ function isHere(signer: Signer, epoch: number, nonce: number, bind: string): Uin
 }
 
 function push(agent: SimAgent, to: NodeId, records: RecordBytes): void {
-  agent.control.send(to, tagged(encodeMemberPacket({ kind: "push", records, doubts: [] })));
-}
-
-function tagged(packet: Uint8Array): Uint8Array {
-  const whole = new Uint8Array(packet.length + 1);
-  whole[0] = MEMBERSHIP_PACKET;
-  whole.set(packet, 1);
-  return whole;
+  agent.control.send(
+    to,
+    tagged(MEMBERSHIP_PACKET, encodeMemberPacket({ kind: "push", records, doubts: [] })),
+  );
 }

@@ -2,6 +2,8 @@
  * Malicious members. They hold a valid key and certificate, so everything they send is
  * authenticated. The invariants about all other members must still hold.
  */
+
+import { tagged } from "../../core/collections/byte-arrays.ts";
 import type { NodeId } from "../../core/types.ts";
 import { encodeMemberPacket } from "../../membership/detector/packets.ts";
 import {
@@ -110,10 +112,8 @@ function lying(
     const record = victim === undefined ? undefined : lie(agent, behaviour, victim, draw);
     if (record !== undefined) {
       const packet = encodeMemberPacket({ kind: "push", records: [record.bytes], doubts: [] });
-      const tagged = new Uint8Array(packet.length + 1);
-      tagged[0] = MEMBERSHIP_PACKET;
-      tagged.set(packet, 1);
-      for (const peer of agent.control.neighbours()) agent.control.send(peer, tagged);
+      const whole = tagged(MEMBERSHIP_PACKET, packet);
+      for (const peer of agent.control.neighbours()) agent.control.send(peer, whole);
     }
     if (behaviour === "forge" && victim !== undefined) forgeDocument(agent, victim.id);
     fleet.world.plan(fleet.world.now + ACCUSE_MS * 1_000, agent.lane, "fault", send);

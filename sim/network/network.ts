@@ -153,21 +153,21 @@ export class Network implements StreamHome {
 
   /** Resets every connection between the two machines, as a firewall that lost its table does. */
   resetBetween(one: number, other: number): number {
-    let count = 0;
-    for (const half of this.#halves.get(one) ?? []) {
-      if (!half.isOpen || half.farHost !== other) continue;
-      half.breakOff("the connection was reset by a middlebox");
-      count += 1;
-    }
-    return count;
+    return this.#strike(one, other, (half) =>
+      half.breakOff("the connection was reset by a middlebox"),
+    );
   }
 
   /** Makes the connections half-open without notifying either end. */
   forgetBetween(one: number, other: number): number {
+    return this.#strike(one, other, (half) => half.forget());
+  }
+
+  #strike(one: number, other: number, strike: (half: Half) => void): number {
     let count = 0;
     for (const half of this.#halves.get(one) ?? []) {
       if (!half.isOpen || half.farHost !== other) continue;
-      half.forget();
+      strike(half);
       count += 1;
     }
     return count;

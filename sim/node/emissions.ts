@@ -4,6 +4,7 @@
  * independently of the nodes.
  */
 import { decode } from "../../core/codec.ts";
+import { isEqual } from "../../core/collections/byte-arrays.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { NodeEvent } from "../trace.ts";
 
@@ -64,7 +65,5 @@ function readDocument(fields: unknown): Emission | undefined {
 }
 
 function startsWith(bytes: Uint8Array, head: Uint8Array): boolean {
-  if (bytes.length < head.length) return false;
-  for (let at = 0; at < head.length; at += 1) if (bytes[at] !== head[at]) return false;
-  return true;
+  return isEqual(bytes.subarray(0, head.length), head);
 }

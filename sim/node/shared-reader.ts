@@ -3,6 +3,7 @@
  * because it is the same object everywhere, trees that store it can be shared as well.
  */
 
+import { isEqual } from "../../core/collections/byte-arrays.ts";
 import { makeRoom } from "../../core/collections/maps.ts";
 import {
   freshReader,
@@ -38,10 +39,4 @@ function keyOf(message: Uint8Array): number {
   let key = 0;
   for (let at = 2; at < 8; at += 1) key = key * 256 + (message[at] ?? 0);
   return key;
-}
-
-function isEqual(one: Uint8Array, other: Uint8Array): boolean {
-  if (one.length !== other.length) return false;
-  for (let at = 0; at < one.length; at += 1) if (one[at] !== other[at]) return false;
-  return true;
 }

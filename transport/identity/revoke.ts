@@ -24,9 +24,7 @@ import {
   base64Field,
   base64List,
   invalid,
-  parseIdentityFile,
   readDocument,
-  readSecretFile,
   toBase64,
   writeDocument,
 } from "./files.ts";
@@ -238,8 +236,7 @@ export function readAuthorityRevocations(dir: string): RevocationList | undefine
 
 /** The signed list in a file of revokeCertificates. Throws `identity_missing` or `identity_invalid`. */
 export function readRevocationFile(path: string): Uint8Array {
-  const { bytes } = readSecretFile(path, REMEDY);
-  const list = base64Field(parseIdentityFile(path, bytes, "revocations", REMEDY)["list"]);
+  const list = base64Field(readDocument(path, "revocations", REMEDY)["list"]);
   if (list !== undefined && readRevocations(list) !== undefined) return list;
   throw invalid(path, "its list is malformed", REMEDY);
 }

@@ -48,15 +48,11 @@ export function openKey(value: unknown, passphrase: string | undefined): OpenedK
   const nonce = base64Field(value["nonce"]);
   const sealed = base64Field(value["sealed"]);
   const cost = value["N"];
-  if (value["kdf"] !== "scrypt" || value["cipher"] !== "aes-256-gcm" || !isCost(cost)) {
-    return { ok: false, why: "malformed" };
-  }
-  if (value["r"] !== SCRYPT.r || value["p"] !== SCRYPT.p || salt === undefined) {
-    return { ok: false, why: "malformed" };
-  }
-  if (nonce?.length !== NONCE_BYTES || sealed?.length !== KEY_BYTES + 16) {
-    return { ok: false, why: "malformed" };
-  }
+  const isKnown = value["kdf"] === "scrypt" && value["cipher"] === "aes-256-gcm";
+  const isUsual = value["r"] === SCRYPT.r && value["p"] === SCRYPT.p;
+  const isWhole =
+    salt !== undefined && nonce?.length === NONCE_BYTES && sealed?.length === KEY_BYTES + 16;
+  if (!isKnown || !isUsual || !isCost(cost) || !isWhole) return { ok: false, why: "malformed" };
   if (passphrase === undefined || passphrase === "") return { ok: false, why: "passphrase_needed" };
   try {
     const decipher = createDecipheriv("aes-256-gcm", derive(passphrase, salt, cost), nonce);

@@ -17,12 +17,10 @@ import type { CertificateFile } from "../../../transport/identity/certificate-fi
 import { writeSecretFile } from "../../../transport/identity/files.ts";
 import { HostFiles } from "../../../transport/identity/host-files.ts";
 import { KeySigner, KeyVerifier } from "../../../transport/identity/signing.ts";
-import type { KubernetesApi } from "../../../transport/kubernetes/api.ts";
 import { makeFolder } from "../../../transport/storage/make-folder.ts";
 import { addressEntry, seedsIn, TRUST_MAP, trustEntries } from "../installation.ts";
 import { Entries } from "./entries.ts";
 import { askOperator, type SourceOptions, signWithClusterRoot } from "./issuer-source.ts";
-import type { BridgeSettings } from "./settings.ts";
 
 const BRIDGES_SECRET = "grapevine-bridges";
 const RETRY_MS = 1_000;
@@ -30,10 +28,7 @@ const RETRY_MS = 1_000;
 const RENEWED_AT_SHARE = 1 / 3;
 const WARNED_AT_SHARE = 2 / 3;
 
-export interface IdentityOptions {
-  readonly api: KubernetesApi;
-  readonly settings: BridgeSettings;
-  readonly dataDir: string;
+export interface IdentityOptions extends Omit<SourceOptions, "signer"> {
   readonly region: string;
   readonly logger: Logger;
 }

@@ -10,6 +10,7 @@
  * die are no excuse.
  */
 
+import { getOrCreate } from "../../../core/collections/maps.ts";
 import type { CreateChecker } from "../checker.ts";
 import { Excuses } from "../excuses.ts";
 import { mayDisagree } from "./disagreement.ts";
@@ -38,14 +39,14 @@ export const keptCalls: CreateChecker = ({ detectMs }) => {
   const excuses = new Excuses();
   const tallies = new Map<string, Tally>();
   const open = new Map<string, Asked>();
-  const tallyOf = (actor: string): Tally => {
-    const known = tallies.get(actor);
-    if (known !== undefined) return known;
-    const made = { lives: new Map(), answered: new Set<number>(), greatest: 0, era: 0 };
-    const tally: Tally = { ...made, isDisputed: false };
-    tallies.set(actor, tally);
-    return tally;
-  };
+  const tallyOf = (actor: string) =>
+    getOrCreate(tallies, actor, () => ({
+      lives: new Map(),
+      answered: new Set<number>(),
+      greatest: 0,
+      isDisputed: false,
+      era: 0,
+    }));
   const end = (tally: Tally, activation: number) => {
     if (!tally.lives.delete(activation) || !tally.isDisputed || tally.lives.size > 1) return;
     tally.isDisputed = false;
