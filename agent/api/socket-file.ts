@@ -7,6 +7,7 @@
 
 import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import type { Stats } from "node:fs";
 import { chmod, chown, link, lstat, readFile, rename, unlink } from "node:fs/promises";
 import { request } from "node:http";
@@ -167,13 +168,7 @@ function askOwner(path: string): Promise<string> {
 }
 
 async function listen(server: Server, path: string): Promise<void> {
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
-    server.listen({ path }, () => {
-      server.removeListener("error", reject);
-      resolve();
-    });
-  });
+  await once(server.listen({ path }), "listening");
 }
 
 /** Moves the socket to its path, unless that has been taken in the meantime. */

@@ -4,6 +4,7 @@
  * the seeds it tests. It can run while the agent itself is running.
  */
 
+import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
@@ -155,14 +156,10 @@ async function checkPorts(
   await Promise.all(opened.map((close) => close()));
 }
 
-function openTcp(host: string, port: number): Promise<Close> {
+async function openTcp(host: string, port: number): Promise<Close> {
   const server = createServer((socket) => socket.destroy());
-  return new Promise((resolve, reject) => {
-    server.once("error", reject);
-    server.listen({ host, port }, () =>
-      resolve(() => new Promise((closed) => server.close(closed))),
-    );
-  });
+  await once(server.listen({ host, port }), "listening");
+  return () => new Promise((closed) => server.close(closed));
 }
 
 async function openDns(host: string, port: number): Promise<Close> {

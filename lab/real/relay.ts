@@ -4,6 +4,8 @@
  * channel that applies the plan's paths between the two nodes. While an agent is down, its ports
  * are closed, so that connections are refused as they would be by its host.
  */
+
+import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { streamKey } from "../../sim/engine/draws.ts";
 import type { PathFault, Paths } from "../../sim/network/paths.ts";
@@ -209,10 +211,7 @@ export class RelayGate {
   async #listen(): Promise<void> {
     const options = { noDelay: true, allowHalfOpen: true, pauseOnConnect: true };
     const server = createServer(options, (socket) => this.#onSocket(socket, this));
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen({ host: HOST, port: this.#port, exclusive: true }, () => resolve());
-    });
+    await once(server.listen({ host: HOST, port: this.#port, exclusive: true }), "listening");
     this.#server = server;
   }
 }

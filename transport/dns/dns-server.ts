@@ -3,6 +3,7 @@
  * Serves only clients on this host, so that it cannot be abused for amplification attacks.
  */
 import { createSocket, type Socket as UdpSocket } from "node:dgram";
+import { once } from "node:events";
 import { createServer, isIPv6, type Server, type Socket } from "node:net";
 import type { DnsTransport } from "../../core/dns/message.ts";
 import { GrapevineError } from "../../core/errors.ts";
@@ -147,13 +148,10 @@ export class DnsServer {
 
 function listenTcp(host: string, port: number): Promise<Server> {
   const server = createServer({ noDelay: true });
-  return new Promise((resolve, reject) => {
-    server.once("error", (cause) => reject(cannotListen(host, port, cause)));
-    server.listen({ host, port, exclusive: true }, () => {
-      server.removeAllListeners("error");
-      resolve(server);
-    });
-  });
+  return once(server.listen({ host, port, exclusive: true }), "listening").then(
+    () => server,
+    (cause) => Promise.reject(cannotListen(host, port, cause)),
+  );
 }
 
 function bindUdp(host: string, port: number): Promise<UdpSocket> {
