@@ -1,7 +1,6 @@
 /** Compares two versions of an object field by field, so that order and formatting do not matter. */
 
-import type { Path } from "../core/schema/problem.ts";
-import { pathText } from "../core/schema/problem.ts";
+import { type Path, pathText } from "../core/schema/problem.ts";
 import { isRecord } from "../core/trust/fields.ts";
 import type { Terminal } from "./terminal.ts";
 import { printable } from "./text-table.ts";

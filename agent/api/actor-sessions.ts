@@ -5,8 +5,7 @@
  */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
-import type { WebSocket } from "ws";
-import { WebSocketServer } from "ws";
+import { type WebSocket, WebSocketServer } from "ws";
 import { ACTOR_PROTOCOL } from "../../core/actors/wire.ts";
 import {
   DEV_FIELD,

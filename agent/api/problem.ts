@@ -3,8 +3,7 @@
  * Grapevine, `problems` lists every mistake in a body, and `remedy` suggests a fix.
  */
 
-import type { LocalErrorCode } from "../../core/errors.ts";
-import { GrapevineError } from "../../core/errors.ts";
+import { GrapevineError, type LocalErrorCode } from "../../core/errors.ts";
 import type { Problem } from "../registrations/field-schemas.ts";
 
 const STATUS: Readonly<Partial<Record<LocalErrorCode, number>>> = {

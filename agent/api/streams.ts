@@ -5,8 +5,7 @@
  */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
-import type { WebSocket } from "ws";
-import { WebSocketServer } from "ws";
+import { type WebSocket, WebSocketServer } from "ws";
 import type { EventBus } from "../telemetry/events.ts";
 import { LOG_THRESHOLDS, type Log } from "../telemetry/log.ts";
 import { closeClients } from "./close-clients.ts";

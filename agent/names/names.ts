@@ -25,8 +25,7 @@ import {
 import type { GrapevineError } from "../../core/errors.ts";
 import { isMeshHost, meshHostOf, parseMeshHost } from "../../core/names.ts";
 import type { ServiceKey } from "../../core/types.ts";
-import type { MeshView } from "../../core/view.ts";
-import { hasMeshName } from "../../core/view.ts";
+import { hasMeshName, type MeshView } from "../../core/view.ts";
 import { type HostPort, isBoundTo, parseHostPort } from "../../transport/addresses.ts";
 import { DnsServer } from "../../transport/dns/dns-server.ts";
 import { Forwarder } from "../../transport/dns/forwarder.ts";

@@ -7,8 +7,7 @@
 import { isOffered } from "../../core/dns/zone.ts";
 import { type MeshTarget, parseMeshHost } from "../../core/names.ts";
 import type { ServiceProtocol } from "../../core/types.ts";
-import type { InstanceView, MeshView } from "../../core/view.ts";
-import { goesBy, portsOf } from "../../core/view.ts";
+import { goesBy, type InstanceView, type MeshView, portsOf } from "../../core/view.ts";
 import { formatHostPort } from "../../transport/addresses.ts";
 import type { OpenServiceListener, ServiceListener } from "../listeners/service-listener.ts";
 import { Retry } from "../retry.ts";

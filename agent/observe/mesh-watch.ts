@@ -4,8 +4,7 @@ import type { InstanceView, MemberView, MeshView } from "../../core/view.ts";
 import { Answers } from "../../observe/answers.ts";
 import type { Asked, Finding, ServiceDetail, Verdict } from "../../observe/contract.ts";
 import type { AppliedChange, Drill, Validity } from "../../observe/facts.ts";
-import type { History } from "../../observe/history.ts";
-import { BUCKETS } from "../../observe/history.ts";
+import { BUCKETS, type History } from "../../observe/history.ts";
 import { Merged } from "../../observe/merged.ts";
 import type { Part } from "../../observe/part.ts";
 import {

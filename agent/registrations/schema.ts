@@ -20,19 +20,18 @@ import { isRecord } from "../../core/trust/fields.ts";
 import { SERVICE_PROTOCOLS } from "../../core/types.ts";
 import { parseHostPort } from "../../transport/addresses.ts";
 import { CHECK, checkOf } from "./check-schema.ts";
-import type { Problem } from "./field-schemas.ts";
 import {
   checked,
   crossChecked,
   DNS_LABEL,
   fieldProblems,
   hostPort,
+  type Problem,
   pairs,
   plainText,
   SERVICE_NAME,
 } from "./field-schemas.ts";
-import type { RegisteredPort, Registration } from "./registration.ts";
-import { describeTarget } from "./registration.ts";
+import { describeTarget, type RegisteredPort, type Registration } from "./registration.ts";
 
 /** Ports per instance. */
 export const PORTS_PER_INSTANCE_MAX = 16;

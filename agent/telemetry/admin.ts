@@ -4,10 +4,8 @@
  * requests with a foreign Host (DNS rebinding) or Origin are refused.
  */
 
-import type { IncomingMessage, ServerResponse } from "node:http";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
-import { isIP } from "node:net";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import { type AddressInfo, isIP } from "node:net";
 import { gzipSync } from "node:zlib";
 import { GrapevineError } from "../../core/errors.ts";
 import { readBeforeIdleClose } from "../../transport/http/idle-close.ts";

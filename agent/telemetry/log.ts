@@ -12,8 +12,7 @@ import type { Clock } from "../../core/seams.ts";
 import { SystemClock } from "../../transport/clock.ts";
 import { LineRate } from "./line-rate.ts";
 import { readableLine } from "./log-line.ts";
-import type { LogSink } from "./log-sink.ts";
-import { createLogSink } from "./log-sink.ts";
+import { createLogSink, type LogSink } from "./log-sink.ts";
 
 export type LogThreshold = Level | "silent";
 export const LOG_THRESHOLDS: readonly LogThreshold[] = [

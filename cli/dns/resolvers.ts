@@ -3,8 +3,7 @@
  * undo it. They are data, so that they can be printed instead of run.
  */
 
-import type { AddressBlock } from "../../core/dns/address-block.ts";
-import { reverseZones } from "../../core/dns/address-block.ts";
+import { type AddressBlock, reverseZones } from "../../core/dns/address-block.ts";
 import type { KubernetesNames } from "../../core/dns/kubernetes-names.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { MESH_DOMAIN } from "../../core/names.ts";

@@ -1,8 +1,7 @@
 /** What the commands that rehearse have in common: the mesh file, changes to it, seeds and threads. */
 
 import { availableParallelism } from "node:os";
-import type { Problem } from "../../core/schema/problem.ts";
-import { describeProblem } from "../../core/schema/problem.ts";
+import { describeProblem, type Problem } from "../../core/schema/problem.ts";
 import { Pseudonyms } from "../../rehearsal/capture/pseudonyms.ts";
 import { inputError, type MeshFile, readMeshText } from "../../rehearsal/files/mesh-file.ts";
 import { PhraseError } from "../../rehearsal/files/phrases.ts";

@@ -5,8 +5,7 @@
  * for the maximum timeout.
  */
 import type { Millis, NodeId } from "../../core/types.ts";
-import type { Basis, Life } from "./records.ts";
-import { compareLives } from "./records.ts";
+import { type Basis, compareLives, type Life } from "./records.ts";
 
 /** Accusers stored per suspicion; slightly more than can shorten it. */
 const ACCUSERS_MAX = 4;

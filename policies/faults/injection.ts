@@ -11,8 +11,7 @@ import { conforms } from "../../core/schema/schema.ts";
 import type { Random } from "../../core/seams.ts";
 import type { AcceptStream, Carrier } from "../../core/stream/carrier.ts";
 import type { ServiceKey, WallMillis } from "../../core/types.ts";
-import type { InstanceView } from "../../core/view.ts";
-import { POD_TAG } from "../../core/view.ts";
+import { type InstanceView, POD_TAG } from "../../core/view.ts";
 import { durationMs } from "../documents/duration.ts";
 import {
   endOf,

@@ -6,8 +6,7 @@ import type { ServiceKey } from "../../core/types.ts";
 import { GATEWAY_GROUP } from "../documents/kind-schema.ts";
 import { compareAge } from "../documents/policy-index.ts";
 import type { BackendObject, ParentRef } from "../documents/references.ts";
-import type { RouteSpec, RuleSpec } from "../documents/routes.ts";
-import { problemsOfRoute } from "../documents/routes.ts";
+import { problemsOfRoute, type RouteSpec, type RuleSpec } from "../documents/routes.ts";
 
 /** If routes of several kinds are attached to a port, only the first kind in this order applies. */
 export const ROUTE_KINDS = ["GRPCRoute", "HTTPRoute", "TLSRoute", "TCPRoute"] as const;

@@ -3,8 +3,7 @@
 import { serviceKey } from "../../core/names.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
-import type { InstanceView, ServiceView } from "../../core/view.ts";
-import { POD_TAG } from "../../core/view.ts";
+import { type InstanceView, POD_TAG, type ServiceView } from "../../core/view.ts";
 import { isAccessPolicy } from "../access/access-table.ts";
 import type { Condition } from "../documents/condition.ts";
 import { groupedBy } from "../documents/policy-index.ts";

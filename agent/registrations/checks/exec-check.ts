@@ -4,8 +4,7 @@
  * is closed, so background children count as a hang.
  */
 
-import type { ChildProcess } from "node:child_process";
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { messageOf } from "../../../core/errors.ts";
 import { describeTarget } from "../registration.ts";
 import type { CheckResult, CheckTask } from "./run-check.ts";

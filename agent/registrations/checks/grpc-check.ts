@@ -8,8 +8,7 @@
 import type { UpstreamTarget } from "../../../transport/http/dial.ts";
 import type { CheckRequest } from "../registration.ts";
 import { requestHttp2 } from "./http2-request.ts";
-import type { CheckResult } from "./run-check.ts";
-import { failed } from "./run-check.ts";
+import { type CheckResult, failed } from "./run-check.ts";
 
 const PREFIX_BYTES = 5;
 const SERVING = 1;

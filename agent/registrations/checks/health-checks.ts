@@ -6,8 +6,7 @@
 
 import { messageOf } from "../../../core/errors.ts";
 import type { Clock, Random, Timer } from "../../../core/seams.ts";
-import type { CheckStatus } from "./check-state.ts";
-import { CheckState } from "./check-state.ts";
+import { CheckState, type CheckStatus } from "./check-state.ts";
 import type { CheckResult, CheckTask, RunCheck } from "./run-check.ts";
 
 /** Concurrent runs; further ones are queued. */

@@ -6,8 +6,7 @@ import { dial, type UpstreamTarget } from "../../../transport/http/dial.ts";
 import type { CheckRequest } from "../registration.ts";
 import { authorityOf, checkedTarget } from "./check-target.ts";
 import { requestHttp2 } from "./http2-request.ts";
-import type { CheckResult, CheckTask } from "./run-check.ts";
-import { failed } from "./run-check.ts";
+import { type CheckResult, type CheckTask, failed } from "./run-check.ts";
 
 const USER_AGENT = "grapevine-health-check";
 

@@ -1,7 +1,6 @@
 /** Sends a single HTTP/2 request on a new connection, for health checks. */
 
-import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
-import { connect } from "node:http2";
+import { connect, type IncomingHttpHeaders, type OutgoingHttpHeaders } from "node:http2";
 import { dial, type UpstreamTarget } from "../../../transport/http/dial.ts";
 import type { CheckRequest } from "../registration.ts";
 import { authorityOf } from "./check-target.ts";

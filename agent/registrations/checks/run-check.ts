@@ -7,8 +7,7 @@
 import { messageOf } from "../../../core/errors.ts";
 import type { ServiceProtocol } from "../../../core/types.ts";
 import { dial } from "../../../transport/http/dial.ts";
-import type { CheckSpec, LocalTarget } from "../registration.ts";
-import { describeTarget } from "../registration.ts";
+import { type CheckSpec, describeTarget, type LocalTarget } from "../registration.ts";
 import { checkedTarget } from "./check-target.ts";
 import { checkExec } from "./exec-check.ts";
 import { checkGrpc } from "./grpc-check.ts";
