@@ -34,27 +34,25 @@ export interface Positional {
   readonly complete?: Completion;
 }
 
-export interface Command {
-  readonly path: readonly string[];
+/** What the file of a command declares. */
+export interface Definition {
   readonly summary: string;
   /** One paragraph for `--help`, shown after the summary. */
   readonly details?: string;
-  readonly positionals: readonly Positional[];
+  readonly positionals?: readonly Positional[];
   /** True if everything after "--" is a program to run, with its arguments. */
   readonly program?: boolean;
-  readonly flags: readonly Flag[];
+  readonly flags?: readonly Flag[];
   readonly examples: readonly string[];
   /** Returns the exit code; throws GrapevineError. */
   run(call: Call): Promise<number>;
 }
 
-type Inputs = "positionals" | "flags";
-
-/** A command takes no arguments and only the common flags, unless it says otherwise. */
-export function defineCommand(
-  command: Omit<Command, Inputs> & Partial<Pick<Command, Inputs>>,
-): Command {
-  return { positionals: [], flags: [], ...command };
+/** A definition with its words from the registry. */
+export interface Command extends Definition {
+  readonly path: readonly string[];
+  readonly positionals: readonly Positional[];
+  readonly flags: readonly Flag[];
 }
 
 export interface Arguments {

@@ -3,11 +3,11 @@
  * another; help and completion load all.
  */
 import { closest } from "../core/schema/closest.ts";
-import { COMMON_FLAGS, type Command, usageError } from "./command.ts";
+import { COMMON_FLAGS, type Command, type Definition, usageError } from "./command.ts";
 
 interface Entry {
   readonly path: readonly string[];
-  load(): Promise<{ readonly command: Command }>;
+  load(): Promise<{ readonly command: Definition }>;
 }
 
 /** In the order of `grapevine --help`. */
@@ -90,9 +90,13 @@ const ENTRIES: readonly Entry[] = [
   { path: ["version"], load: () => import("./commands/version.ts") },
 ];
 
+async function commandOf({ path, load }: Entry): Promise<Command> {
+  return { path, positionals: [], flags: [], ...(await load()).command };
+}
+
 export async function loadCommands(prefix: readonly string[] = []): Promise<readonly Command[]> {
   const entries = ENTRIES.filter(({ path }) => prefix.every((word, at) => path[at] === word));
-  return await Promise.all(entries.map(async (entry) => (await entry.load()).command));
+  return await Promise.all(entries.map(commandOf));
 }
 
 export interface Found {
@@ -120,7 +124,7 @@ export async function findCommand(args: readonly string[]): Promise<Found> {
     if (matching.length === 0) throw unknownCommand(words);
     const entry = matching.find(({ path }) => path.length === words.length);
     if (entry === undefined) continue;
-    return { command: (await entry.load()).command, group: words, rest: without(args, words, at) };
+    return { command: await commandOf(entry), group: words, rest: without(args, words, at) };
   }
   return { command: undefined, group: words, rest: args };
 }

@@ -5,15 +5,14 @@ import type { PolicyObject } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { fieldsAt, valueAt } from "../../policies/documents/fields.ts";
 import { isPort } from "../../transport/capture/rules.ts";
-import { defineCommand, usageError, valueFlag } from "../command.ts";
+import { type Definition, usageError, valueFlag } from "../command.ts";
 import { print, warn } from "../output.ts";
 import { FILE_FLAGS, readPolicyFiles } from "../policy-files.ts";
 import { readServiceName } from "../service-names.ts";
 
 const CALLER = /^(?:node:[a-z0-9-]{1,63}|[a-z0-9-]{1,63}\/[a-z0-9-]{1,63})$/;
 
-export const command = defineCommand({
-  path: ["access", "check"],
+export const command: Definition = {
   summary: "check whether a call would be admitted, and by which rule",
   details:
     "Uses the policies in force, also of the backends that routes and selectors lead to; those in --file replace the ones with the same names. Exits " +
@@ -81,4 +80,4 @@ export const command = defineCommand({
     });
     return isAdmitted ? 0 : 1;
   },
-});
+};

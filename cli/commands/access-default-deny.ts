@@ -1,9 +1,8 @@
 /** `grapevine access default-deny`: closes a namespace to all callers that no policy admits. */
-import { defineCommand, switchFlag } from "../command.ts";
+import { type Definition, switchFlag } from "../command.ts";
 import { changePolicies, POLICY_FLAGS } from "../policies.ts";
 
-export const command = defineCommand({
-  path: ["access", "default-deny"],
+export const command: Definition = {
   summary: "refuse calls to a namespace that no policy admits",
   details:
     "Applies an AccessPolicy without rules, named default-deny. With --dry-run, agents only " +
@@ -25,4 +24,4 @@ export const command = defineCommand({
     };
     return changePolicies(call, [policy], false);
   },
-});
+};

@@ -2,14 +2,13 @@
 
 import type { CallerList } from "../../agent/observe/caller-search.ts";
 import { listNames } from "../../observe/format.ts";
-import { type Call, defineCommand } from "../command.ts";
+import type { Call, Definition } from "../command.ts";
 import { print, warn, warnOfUnheard } from "../output.ts";
 
 const REPORT_TIMEOUT_MS = 120_000;
 const NAMED_MAX = 10;
 
-export const command = defineCommand({
-  path: ["access", "suggest"],
+export const command: Definition = {
   summary: "write AccessPolicy objects for the callers of a namespace",
   details:
     "Asks all agents for the callers seen since they started. Agents record callers only for " +
@@ -33,7 +32,7 @@ export const command = defineCommand({
     }
     return print(call, policies, () => policies.map((policy) => stringify(policy)).join("---\n"));
   },
-});
+};
 
 /** Agents forget their callers when they restart, but the daily totals remain. */
 async function warnOfGaps(

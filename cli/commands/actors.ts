@@ -1,13 +1,12 @@
 /** `grapevine actors`: actor types, their hosts, and how many actors are active on this host. */
 import type { ActorTypeShape } from "../../agent/api/shapes.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { formatAge, stateCell } from "../format.ts";
 import { print } from "../output.ts";
 import type { Terminal } from "../terminal.ts";
 import { formatTable } from "../text-table.ts";
 
-export const command = defineCommand({
-  path: ["actors"],
+export const command: Definition = {
   summary: "list actor types and the processes that host them",
   details:
     "ACTIVE is the number of active actors; it is known only for processes attached to this agent.",
@@ -16,7 +15,7 @@ export const command = defineCommand({
     const types = await call.agent().get("/v1/actors");
     return print(call, types, () => list(types, call.terminal.style));
   },
-});
+};
 
 function list(types: readonly ActorTypeShape[], style: Terminal["style"]): string {
   if (types.length === 0) {

@@ -9,7 +9,7 @@ import { SETTING_KEYS, SETTINGS, variableOf } from "../../agent/config/settings.
 import type { Preflight } from "../../agent/daemon/preflight.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { parentLink } from "../../transport/capture/parent-link.ts";
-import { type Call, defineCommand, type Flag, pathFlag, switchFlag } from "../command.ts";
+import { type Call, type Definition, type Flag, pathFlag, switchFlag } from "../command.ts";
 import { print, warn } from "../output.ts";
 import { printable } from "../text-table.ts";
 
@@ -42,8 +42,7 @@ const FLAGS: readonly Flag[] = [
   }),
 ];
 
-export const command = defineCommand({
-  path: ["agent"],
+export const command: Definition = {
   summary: "run an agent on this host",
   details:
     "Runs until SIGTERM, SIGINT or `grapevine leave`, then leaves the mesh gracefully: " +
@@ -60,7 +59,7 @@ export const command = defineCommand({
     "grapevine agent --config /etc/grapevine/agent.yaml --check",
   ],
   run,
-});
+};
 
 async function run(call: Call): Promise<number> {
   if (call.values.has("check")) return await check(call);

@@ -1,9 +1,8 @@
 import { listNames } from "../../observe/format.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print, warn, warnOfUnheard } from "../output.ts";
 
-export const command = defineCommand({
-  path: ["audit", "publish"],
+export const command: Definition = {
   summary: "sign the end of the audit log, and have other agents keep it",
   details:
     "Agents do this every hour. Afterwards, `audit verify` finds any change to the entries so " +
@@ -20,4 +19,4 @@ export const command = defineCommand({
     print(call, published, () => `the head at entry ${seq} is kept by ${keepers}\n`);
     return witnesses.length > 0 ? 0 : 1;
   },
-});
+};

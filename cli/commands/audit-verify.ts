@@ -4,15 +4,14 @@ import type { Verification } from "../../agent/audit/verify.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import { listNames } from "../../observe/format.ts";
-import { type Call, defineCommand, usageError, valueFlag } from "../command.ts";
+import { type Call, type Definition, usageError, valueFlag } from "../command.ts";
 import { print, warnOfUnheard } from "../output.ts";
 import { printable } from "../text-table.ts";
 
 /** A full log on a slow disk. */
 const TIMEOUT_MS = 300_000;
 
-export const command = defineCommand({
-  path: ["audit", "verify"],
+export const command: Definition = {
   summary: "find changed, removed or reordered entries in an audit log",
   details:
     "Without DIR, the agent checks its own log. If you doubt that host, copy its audit directory " +
@@ -41,7 +40,7 @@ export const command = defineCommand({
     );
     return found.result === "intact" ? 0 : 1;
   },
-});
+};
 
 async function verifyCopy(call: Call, folder: string, member: string): Promise<Verification> {
   const { verifyLog } = await import("../../agent/audit/verify.ts");

@@ -1,11 +1,10 @@
 /** `grapevine ca init`: creates the offline certificate authority of a trust domain. */
 import { argumentOrAuthorityDir, CA_FLAG } from "../authority.ts";
-import { defineCommand, valueFlag } from "../command.ts";
+import { type Definition, valueFlag } from "../command.ts";
 import { print, warn } from "../output.ts";
 import { newPassphrase } from "../passphrase.ts";
 
-export const command = defineCommand({
-  path: ["ca", "init"],
+export const command: Definition = {
   summary: "create the certificate authority of a new trust domain",
   details:
     "DIR is short for --ca DIR. Anyone who has the directory can certify nodes: keep it offline, " +
@@ -47,4 +46,4 @@ export const command = defineCommand({
         "or, so that the key stays on its host, there: grapevine identity request --name NAME -o NAME.req\n",
     );
   },
-});
+};

@@ -4,7 +4,7 @@ import type { Invite } from "../../core/trust/invite.ts";
 import type { IssuerCertificate } from "../../core/trust/issuer.ts";
 import type { Inspection } from "../../transport/identity/inspect.ts";
 import { argumentOrAuthorityDir, CA_FLAG, isoDate } from "../authority.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print, warn } from "../output.ts";
 import { describeRights, rightsRows } from "../rights.ts";
 import { columns, formatTable, printable, type TableColumn } from "../text-table.ts";
@@ -25,8 +25,7 @@ const COLUMNS: readonly TableColumn<Certificate | IssuerCertificate>[] = [
   },
 ];
 
-export const command = defineCommand({
-  path: ["ca", "inspect"],
+export const command: Definition = {
   summary: "show the contents of an identity, certificates, an invite or an authority",
   details: "Without FILE, it shows the authority.",
   positionals: [{ name: "FILE", required: false, complete: "file" }],
@@ -48,7 +47,7 @@ export const command = defineCommand({
     }
     return print(call, shape(inspection), () => `${columns(rows(inspection), 140)}\n`);
   },
-});
+};
 
 type Single = Exclude<Inspection, { kind: "certificates" }>;
 

@@ -12,7 +12,7 @@ import {
   readTtl,
   ttlFlag,
 } from "../authority.ts";
-import { defineCommand, repeatedFlag, switchFlag, usageError, valueFlag } from "../command.ts";
+import { type Definition, repeatedFlag, switchFlag, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { knownPassphrase } from "../passphrase.ts";
@@ -20,8 +20,7 @@ import { reading } from "../registration-flags.ts";
 import { rightsRows } from "../rights.ts";
 import { columns } from "../text-table.ts";
 
-export const command = defineCommand({
-  path: ["ca", "invite"],
+export const command: Definition = {
   summary: "create an invite, with which a new host joins unattended",
   details:
     "The invite is all that a host needs: `grapevine agent --invite FILE`, or its text in " +
@@ -96,4 +95,4 @@ export const command = defineCommand({
         `${columns(rows, 140)}\nnext, on the new host: grapevine agent --invite ${output}\n`,
     );
   },
-});
+};

@@ -2,7 +2,7 @@
 
 import type { Listed } from "../../transport/identity/listing.ts";
 import { authorityDir, CA_FLAG, isoDate } from "../authority.ts";
-import { defineCommand, switchFlag } from "../command.ts";
+import { type Definition, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { describeRights } from "../rights.ts";
 import { formatTable, type TableColumn } from "../text-table.ts";
@@ -23,8 +23,7 @@ const COLUMNS: readonly TableColumn<Listed>[] = [
   },
 ];
 
-export const command = defineCommand({
-  path: ["ca", "list"],
+export const command: Definition = {
   summary: "list the certificates, issuers and invites that an authority has signed",
   details:
     "Needs no passphrase. What issuers have signed is not known to the authority; " +
@@ -45,4 +44,4 @@ export const command = defineCommand({
     }));
     return print(call, shown, () => formatTable(rows, COLUMNS, call.terminal.style));
   },
-});
+};

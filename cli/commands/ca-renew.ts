@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import type { RenewalRow } from "../../transport/identity/renew-fleet.ts";
 import { authorityDir, CA_FLAG, isoDate, outputFlag, readTtl, ttlFlag } from "../authority.ts";
 import { catchUpWith } from "../catch-up.ts";
-import { defineCommand, repeatedFlag, usageError } from "../command.ts";
+import { type Definition, repeatedFlag, usageError } from "../command.ts";
 import { print, warn } from "../output.ts";
 import { outputFile } from "../output-file.ts";
 import { knownPassphrase } from "../passphrase.ts";
@@ -17,8 +17,7 @@ const COLUMNS: readonly TableColumn<RenewalRow>[] = [
   { title: "WHY", cell: ({ why }) => why },
 ];
 
-export const command = defineCommand({
-  path: ["ca", "renew"],
+export const command: Definition = {
   summary: "renew the certificates of many hosts, without their keys",
   details:
     "FILE is written by `grapevine identity export --all`. Each certificate keeps its name, rights " +
@@ -78,4 +77,4 @@ export const command = defineCommand({
     );
     return isEmpty ? 1 : 0;
   },
-});
+};

@@ -4,7 +4,7 @@ import { authorityDir, CA_FLAG } from "../authority.ts";
 import { catchUpWith } from "../catch-up.ts";
 import {
   type Call,
-  defineCommand,
+  type Definition,
   pathFlag,
   switchFlag,
   usageError,
@@ -13,8 +13,7 @@ import {
 import { print } from "../output.ts";
 import { knownPassphrase } from "../passphrase.ts";
 
-export const command = defineCommand({
-  path: ["ca", "revoke"],
+export const command: Definition = {
   summary: "revoke the certificates of a stolen or retired identity",
   details:
     "Adds them to the signed list in the authority's directory. The revocation takes effect once " +
@@ -61,7 +60,7 @@ export const command = defineCommand({
     }
     return print(call, result, () => lines.join("") + nextStep(path));
   },
-});
+};
 
 async function learnFrom(
   call: Call,

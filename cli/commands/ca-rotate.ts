@@ -1,11 +1,10 @@
 /** `grapevine ca rotate`: replaces the root of an authority. */
 import { authorityDir, CA_FLAG } from "../authority.ts";
-import { defineCommand, switchFlag } from "../command.ts";
+import { type Definition, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { knownPassphrase } from "../passphrase.ts";
 
-export const command = defineCommand({
-  path: ["ca", "rotate"],
+export const command: Definition = {
   summary: "replace the root key of an authority, while the mesh runs",
   details:
     "Creates a new root, and a list of both roots that the old one signs. Renew the fleet, and wait " +
@@ -41,4 +40,4 @@ export const command = defineCommand({
         ];
     return print(call, { ...rotation, revocations }, () => `${lines.join("\n")}\n`);
   },
-});
+};

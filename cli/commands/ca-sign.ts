@@ -14,7 +14,7 @@ import {
   readTtl,
   ttlFlag,
 } from "../authority.ts";
-import { type Call, defineCommand, usageError, valueFlag } from "../command.ts";
+import { type Call, type Definition, usageError, valueFlag } from "../command.ts";
 import { formatAge } from "../format.ts";
 import { print, warn } from "../output.ts";
 import { outputFile } from "../output-file.ts";
@@ -24,8 +24,7 @@ import { columns } from "../text-table.ts";
 
 const ISSUED_TTL_MS = 86_400_000;
 
-export const command = defineCommand({
-  path: ["ca", "sign"],
+export const command: Definition = {
   summary: "sign the request of a host, whose key stays there",
   details:
     "REQUEST is the file of `grapevine identity request`. It only proposes a name; all rights come " +
@@ -89,7 +88,7 @@ export const command = defineCommand({
         `next, on its host: grapevine identity install ${values.one("output")}\n`,
     );
   },
-});
+};
 
 function readLimits(call: Call, own: ReturnType<typeof readGrant>): IssuerLimits | undefined {
   const listed = (flag: string) => patternsOf(call.values.one(flag));

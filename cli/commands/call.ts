@@ -3,7 +3,7 @@ import { readDuration } from "../../agent/config/values.ts";
 import { type ActorDefinition, withOptions } from "../../core/actors/definition.ts";
 import { RemoteError } from "../../core/actors/remote-error.ts";
 import { GrapevineError } from "../../core/errors.ts";
-import { defineCommand, usageError, valueFlag } from "../command.ts";
+import { type Definition, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { plainValue } from "../plain-value.ts";
 import { reading } from "../registration-flags.ts";
@@ -12,8 +12,7 @@ type Method = (...args: readonly unknown[]) => Promise<unknown>;
 /** An actor whose methods are not known here. */
 type AnyActor = ActorDefinition<string, Readonly<Record<string, Method>>>;
 
-export const command = defineCommand({
-  path: ["call"],
+export const command: Definition = {
   summary: "call a method of an actor",
   details:
     "Arguments and result are JSON. Arguments after -- are never read as flags, which allows " +
@@ -65,7 +64,7 @@ export const command = defineCommand({
     const json = JSON.stringify(result, plainValue, 2) ?? "null";
     return print(call, JSON.parse(json), () => (result === undefined ? "" : `${json}\n`));
   },
-});
+};
 
 function readJson(text: string, at: number): unknown {
   try {

@@ -1,12 +1,11 @@
 /** `grapevine capture clear`: removes the rules that a stopped agent has left behind. */
 import { plural } from "../../observe/format.ts";
-import { defineCommand, repeatedFlag } from "../command.ts";
+import { type Definition, repeatedFlag } from "../command.ts";
 import { print } from "../output.ts";
 
 const USUAL_FOLDERS = ["/run/netns", "/run/docker/netns"];
 
-export const command = defineCommand({
-  path: ["capture", "clear"],
+export const command: Definition = {
   summary: "remove the rules that a stopped agent has left in containers, pods and on this host",
   details:
     "While an agent is stopped, the calls that it used to capture wait for it. After this command " +
@@ -37,4 +36,4 @@ export const command = defineCommand({
     });
     return kept.length === 0 ? 0 : 1;
   },
-});
+};

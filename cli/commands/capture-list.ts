@@ -1,6 +1,6 @@
 /** `grapevine capture list`: lists the containers or pods whose calls are captured. */
 import type { CaptureReport, NamespaceState } from "../../agent/capture/wanted.ts";
-import { type Call, defineCommand } from "../command.ts";
+import type { Call, Definition } from "../command.ts";
 import { print } from "../output.ts";
 import { formatTable, printable, type TableColumn } from "../text-table.ts";
 
@@ -11,8 +11,7 @@ const COLUMNS: readonly TableColumn<NamespaceState>[] = [
   { title: "PROBLEM", cell: ({ problem }) => problem },
 ];
 
-export const command = defineCommand({
-  path: ["capture", "list"],
+export const command: Definition = {
   summary: "list the containers or pods whose calls this agent captures",
   details:
     "The calls of one that is `waiting` are held until its problem is solved. Those of one that has " +
@@ -22,7 +21,7 @@ export const command = defineCommand({
     const report = await call.agent().get("/v1/capture");
     return print(call, report, () => describe(report, call));
   },
-});
+};
 
 function describe({ source, problem, namespaces }: CaptureReport, { terminal }: Call): string {
   if (source === "off") return "this agent captures nothing; start it with --capture\n";

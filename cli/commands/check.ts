@@ -4,7 +4,7 @@ import type { MemberShape } from "../../agent/api/shapes.ts";
 import type { Nodes } from "../../observe/contract.ts";
 import { formatDuration, plural } from "../../observe/format.ts";
 import { checkCapture } from "../capture-check.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { type Dialed, dial } from "../dial.ts";
 import { checkHost, type HostCheck } from "../host-checks.ts";
 import { print, warnOfUnheard } from "../output.ts";
@@ -23,8 +23,7 @@ interface PeerCheck {
   readonly fix: string;
 }
 
-export const command = defineCommand({
-  path: ["check"],
+export const command: Definition = {
   summary: "find out why the mesh does not work on this host",
   details:
     "Checks the agent's listeners, clock, certificate, file descriptors and name resolution, and " +
@@ -50,7 +49,7 @@ export const command = defineCommand({
     print(call, { host, peers }, () => formatChecks(host, peers, terminal));
     return host.every(({ ok }) => ok) && peers.every(({ fix }) => fix === "") ? 0 : 1;
   },
-});
+};
 
 async function checkPeer(
   member: MemberShape,

@@ -1,10 +1,9 @@
 /** `grapevine completion`: prints a shell completion script. */
-import { defineCommand, usageError } from "../command.ts";
+import { type Definition, usageError } from "../command.ts";
 import { completionScript, isShell, SHELLS } from "../completion.ts";
 import { print } from "../output.ts";
 
-export const command = defineCommand({
-  path: ["completion"],
+export const command: Definition = {
   summary: "print a completion script for a shell",
   positionals: [{ name: SHELLS.join("|"), required: true, complete: SHELLS }],
   examples: [
@@ -17,4 +16,4 @@ export const command = defineCommand({
     const script = completionScript(shell);
     return print(call, { shell, script }, () => script);
   },
-});
+};

@@ -1,10 +1,9 @@
 /** `grapevine dashboard`: prints a link that opens the dashboard with all its views. */
 import { GrapevineError } from "../../core/errors.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 
-export const command = defineCommand({
-  path: ["dashboard"],
+export const command: Definition = {
   summary: "print a link to the dashboard",
   details:
     "Anyone who can reach the agent's admin address can open the dashboard. Individual requests " +
@@ -22,4 +21,4 @@ export const command = defineCommand({
     print(call, { address, link }, () => `${link}\n`);
     return 0;
   },
-});
+};

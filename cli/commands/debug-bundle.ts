@@ -5,7 +5,7 @@ import { arch, cpus, platform, release, totalmem } from "node:os";
 import { gzipSync } from "node:zlib";
 import type { PathOf } from "../../agent/api/contract.ts";
 import { VERSION } from "../../agent/version.ts";
-import { type Call, defineCommand, pathFlag } from "../command.ts";
+import { type Call, type Definition, pathFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { Redaction } from "../redact.ts";
@@ -26,8 +26,7 @@ const LINES_MAX = 1_000;
 /** The agent sends its recent lines without a pause, so the first pause marks their end. */
 const PAUSE_MS = 500;
 
-export const command = defineCommand({
-  path: ["debug", "bundle"],
+export const command: Definition = {
   summary: "collect what a maintainer needs to understand a problem",
   details:
     "Writes the state of the mesh and recent events, requests and log lines to a compressed JSON " +
@@ -51,7 +50,7 @@ export const command = defineCommand({
     writing("bundle", name, () => writeFileSync(file, bytes, { mode: 0o600 }));
     return print(call, { file, bytes: bytes.length }, () => `${file}\n`);
   },
-});
+};
 
 async function collect(call: Call): Promise<Record<string, unknown>> {
   const agent = call.agent();

@@ -1,12 +1,11 @@
 /** `grapevine deregister`: removes an instance registered with this agent. */
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { INSTANCE_FLAG, onlyInstance } from "../only-instance.ts";
 import { print } from "../output.ts";
 import { readInstanceId } from "../registration-flags.ts";
 import { readServiceName, servicePath, shortName } from "../service-names.ts";
 
-export const command = defineCommand({
-  path: ["deregister"],
+export const command: Definition = {
   summary: "remove the registration of an instance",
   details: "Without --instance, the service must have exactly one instance on this agent.",
   positionals: [{ name: "[NAMESPACE/]NAME", required: true, complete: "services" }],
@@ -20,4 +19,4 @@ export const command = defineCommand({
     const gone = await agent.request("DELETE", `${servicePath(service)}/${id}`);
     return print(call, gone, () => `deregistered ${shortName(service)}/${id}\n`);
   },
-});
+};

@@ -4,7 +4,7 @@ import type { AgentClient } from "../../agent/api/agent-client.ts";
 import { parseAddressBlock } from "../../core/dns/address-block.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { isUnspecified, parseHostPort } from "../../transport/addresses.ts";
-import { type Call, defineCommand, switchFlag, usageError, valueFlag } from "../command.ts";
+import { type Call, type Definition, switchFlag, usageError, valueFlag } from "../command.ts";
 import {
   detectResolver,
   planSetup,
@@ -17,8 +17,7 @@ import {
 import { carryOut, shellScript, THIS_HOST } from "../dns/steps.ts";
 import { print } from "../output.ts";
 
-export const command = defineCommand({
-  path: ["dns", "setup"],
+export const command: Definition = {
   summary: "make this host resolve .mesh names",
   details:
     "Detects the host's resolver, configures it to forward .mesh names to the agent, and " +
@@ -36,7 +35,7 @@ export const command = defineCommand({
   ],
   examples: ["grapevine dns setup --print", "sudo grapevine dns setup"],
   run,
-});
+};
 
 async function run(call: Call): Promise<number> {
   const { terminal, values, json } = call;

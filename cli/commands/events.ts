@@ -1,11 +1,10 @@
 /** `grapevine events`: follows the events of the mesh. */
 import type { MeshEvent } from "../../agent/telemetry/events.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { formatPairs } from "../format.ts";
 import { printable } from "../text-table.ts";
 
-export const command = defineCommand({
-  path: ["events"],
+export const command: Definition = {
   summary: "follow the events of the mesh",
   details: "With --json, each line is one event. Ends on Ctrl-C or when the agent stops.",
   examples: ["grapevine events", "grapevine events --json | jq .type"],
@@ -15,7 +14,7 @@ export const command = defineCommand({
     }
     return 0;
   },
-});
+};
 
 function readable(line: string): string {
   try {

@@ -1,12 +1,11 @@
-import { defineCommand, usageError, valueFlag } from "../command.ts";
+import { type Definition, usageError, valueFlag } from "../command.ts";
 import { explainRecord } from "../explanation.ts";
 import { print } from "../output.ts";
 import { explainSupposed, SUPPOSED_FLAGS } from "../supposed-request.ts";
 
 const LAST_MAX = 1_000;
 
-export const command = defineCommand({
-  path: ["explain"],
+export const command: Definition = {
   summary: "explain how a request was routed, and why",
   details:
     "REQUEST-ID is the grapevine-request-id header of the response. Only the agent that received " +
@@ -45,4 +44,4 @@ export const command = defineCommand({
         .join("\n");
     });
   },
-});
+};

@@ -1,9 +1,8 @@
 import { shortId } from "../../core/names.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print, warn } from "../output.ts";
 
-export const command = defineCommand({
-  path: ["forget"],
+export const command: Definition = {
   summary: "remove a dead or departed member from the mesh",
   details:
     "MEMBER is a name, an id, or the end of an id as shown by `grapevine members`. If " +
@@ -22,4 +21,4 @@ export const command = defineCommand({
     const which = namesakes.length === 0 ? member : `${name} (${shortId(id)})`;
     return print(call, forgotten, () => `forgot ${which}\n`);
   },
-});
+};

@@ -5,14 +5,13 @@ import { readHostPort } from "../../agent/config/values.ts";
 import { serviceKey } from "../../core/names.ts";
 import { closest } from "../../core/schema/closest.ts";
 import { formatHostPort } from "../../transport/addresses.ts";
-import { type Call, defineCommand, switchFlag, usageError } from "../command.ts";
+import { type Call, type Definition, switchFlag, usageError } from "../command.ts";
 import { print, warn } from "../output.ts";
 import { reading } from "../registration-flags.ts";
 import { readServiceName } from "../service-names.ts";
 import { formatTable, printable } from "../text-table.ts";
 
-export const command = defineCommand({
-  path: ["forward"],
+export const command: Definition = {
   summary: "forward a local port to a service, or list the forwards",
   details:
     "For programs that do not support a proxy. The forward survives restarts of the agent, " +
@@ -51,7 +50,7 @@ export const command = defineCommand({
       return `forwarding ${answer.listen} to ${service}\n`;
     });
   },
-});
+};
 
 /** A forward may be created before its service exists, which looks the same as a typo. */
 async function warnIfUnknown(call: Call, service: string): Promise<void> {

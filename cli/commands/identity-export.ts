@@ -1,12 +1,11 @@
 /** `grapevine identity export`: writes the certificates that are in use, for their renewal. */
 
 import { outputFlag } from "../authority.ts";
-import { defineCommand, switchFlag } from "../command.ts";
+import { type Definition, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile } from "../output-file.ts";
 
-export const command = defineCommand({
-  path: ["identity", "export"],
+export const command: Definition = {
   summary: "write the certificate of this agent, or of all members, to a file",
   details:
     "The file is for `grapevine ca renew` and `grapevine ca inspect`. It contains no private key.",
@@ -43,4 +42,4 @@ export const command = defineCommand({
         `next, at the authority: grapevine ca renew ${output} -o renewed.crt\n`,
     );
   },
-});
+};

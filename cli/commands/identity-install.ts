@@ -4,7 +4,7 @@ import type { InstalledRow } from "../../agent/identity/administration.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { CertificateFile } from "../../transport/identity/certificate-file.ts";
 import { isoDate } from "../authority.ts";
-import { type Call, defineCommand, switchFlag } from "../command.ts";
+import { type Call, type Definition, switchFlag } from "../command.ts";
 import { type FoundHost, findHost, HOST_FLAGS } from "../host-identity.ts";
 import { print, warn } from "../output.ts";
 import { formatTable, type TableColumn } from "../text-table.ts";
@@ -17,8 +17,7 @@ const COLUMNS: readonly TableColumn<InstalledRow>[] = [
   { title: "WHY", cell: ({ why }) => why },
 ];
 
-export const command = defineCommand({
-  path: ["identity", "install"],
+export const command: Definition = {
   summary: "install certificates or a list of roots, on this host or on all",
   details:
     "FILE is written by `grapevine ca sign`, `ca renew` or `ca rotate`. A running agent passes it on: " +
@@ -47,7 +46,7 @@ export const command = defineCommand({
     }
     return await installInMesh(call, file);
   },
-});
+};
 
 async function installHere(call: Call, host: FoundHost, file: CertificateFile): Promise<number> {
   const { installOnHost } = await import("../../agent/identity/install.ts");

@@ -1,14 +1,13 @@
 /** `grapevine identity request`: asks for a certificate, for a key that stays on this host. */
 import { readLabel } from "../../agent/config/values.ts";
 import { outputFlag } from "../authority.ts";
-import { type Call, defineCommand, usageError, valueFlag } from "../command.ts";
+import { type Call, type Definition, usageError, valueFlag } from "../command.ts";
 import { type FoundHost, findHost, HOST_FLAGS } from "../host-identity.ts";
 import { print } from "../output.ts";
 import { outputFile } from "../output-file.ts";
 import { reading } from "../registration-flags.ts";
 
-export const command = defineCommand({
-  path: ["identity", "request"],
+export const command: Definition = {
   summary: "create a request for a certificate; the key stays on this host",
   details:
     "Uses the key of this host's agent, or creates one in the data directory (mode 0600). Take the " +
@@ -40,7 +39,7 @@ export const command = defineCommand({
         `next, at the authority: grapevine ca sign ${output} --services LIST -o ${request.name}.crt\n`,
     );
   },
-});
+};
 
 async function askAgent(call: Call, name: string | undefined) {
   const answer = await call.agent().request("POST", "/v1/certificates/request", { body: { name } });

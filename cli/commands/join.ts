@@ -1,14 +1,13 @@
 /** `grapevine join`: joins the agent to a mesh through one of its members. */
 import { readSeed } from "../../agent/config/values.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 import { reading } from "../registration-flags.ts";
 
 /** Longer than the agent's own timeout. */
 const JOIN_TIMEOUT_MS = 30_000;
 
-export const command = defineCommand({
-  path: ["join"],
+export const command: Definition = {
   summary: "join a mesh through one of its members",
   details: "Returns once a member has answered at this address. The agent rejoins after a restart.",
   positionals: [{ name: "HOST:PORT", required: true }],
@@ -21,4 +20,4 @@ export const command = defineCommand({
       .request("POST", "/v1/join", { body: { address }, timeoutMs: JOIN_TIMEOUT_MS });
     return print(call, joined, () => `joined ${address}\n`);
   },
-});
+};

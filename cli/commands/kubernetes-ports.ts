@@ -9,7 +9,7 @@ import {
   surveyPorts,
 } from "../../agent/kubernetes/port-survey.ts";
 import { isRecord } from "../../core/trust/fields.ts";
-import { defineCommand, switchFlag, usageError } from "../command.ts";
+import { type Definition, switchFlag, usageError } from "../command.ts";
 import { print, warn } from "../output.ts";
 import { formatTable, type TableColumn } from "../text-table.ts";
 
@@ -22,8 +22,7 @@ const COLUMNS: readonly TableColumn<PortRow>[] = [
   { title: "SERVICES", cell: ({ services }) => services.join(", ") || "-" },
 ];
 
-export const command = defineCommand({
-  path: ["kubernetes", "ports"],
+export const command: Definition = {
   summary: "list the ports of pods, and whether AccessPolicies close them to plaintext",
   details:
     "It reads the cluster's objects from standard input, and needs no agent, so it also tells what " +
@@ -43,7 +42,7 @@ export const command = defineCommand({
       rows.length === 0 ? "no such ports\n" : formatTable(rows, COLUMNS, call.terminal.style),
     );
   },
-});
+};
 
 async function readObjects(isTerminal: boolean): Promise<Parameters<typeof surveyPorts>[0]> {
   const refuse = (why: string) => usageError(`${why}; pipe in the output of: ${SOURCE}`);

@@ -2,11 +2,10 @@
 import { isRunByHelm, removeAgents } from "../../agent/kubernetes/uninstall.ts";
 import { KubernetesApi } from "../../transport/kubernetes/api.ts";
 import { inCluster } from "../../transport/kubernetes/server.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 
-export const command = defineCommand({
-  path: ["kubernetes", "uninstall"],
+export const command: Definition = {
   summary: "remove the agents from a cluster; `helm uninstall` runs it",
   details:
     "It runs in a pod. It waits until Kubernetes counts all healthy pods as ready, deletes the " +
@@ -35,4 +34,4 @@ export const command = defineCommand({
         : `the agents of ${nodes.join(", ")} have not ended, so pods there may keep their rules; restart these pods\n`,
     );
   },
-});
+};

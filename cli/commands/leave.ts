@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentClient } from "../../agent/api/agent-client.ts";
 import { GrapevineError } from "../../core/errors.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 
 /** Longer than any sensible --drain-timeout, which limits how long the agent drains. */
@@ -13,8 +13,7 @@ const LEAVE_TIMEOUT_MS = 15 * 60_000;
 const GONE_TIMEOUT_MS = 10_000;
 const GONE_POLL_MS = 50;
 
-export const command = defineCommand({
-  path: ["leave"],
+export const command: Definition = {
   summary: "leave the mesh gracefully and stop the agent",
   details:
     "Requests in flight finish first, within the agent's --drain-timeout. Returns when the " +
@@ -27,7 +26,7 @@ export const command = defineCommand({
     await gone(agent);
     return print(call, answer ?? { left: true }, () => "the agent has left the mesh\n");
   },
-});
+};
 
 async function leave(agent: AgentClient): Promise<unknown> {
   try {

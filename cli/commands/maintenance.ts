@@ -3,7 +3,7 @@
  */
 import type { MaintenanceEnd } from "../../agent/api/contract.ts";
 import { instanceName, listNames } from "../../observe/format.ts";
-import { type Call, defineCommand, usageError, valueFlag } from "../command.ts";
+import { type Call, type Definition, usageError, valueFlag } from "../command.ts";
 import { INSTANCE_FLAG, onlyInstance } from "../only-instance.ts";
 import { print, warn } from "../output.ts";
 import { readInstanceId } from "../registration-flags.ts";
@@ -13,8 +13,7 @@ import { readServiceName, shortName } from "../service-names.ts";
 const DRAIN_TIMEOUT_MS = 15 * 60_000;
 const PATH = "/v1/maintenance";
 
-export const command = defineCommand({
-  path: ["maintenance"],
+export const command: Definition = {
   summary: "start or end the maintenance of this host or of an instance on it",
   details:
     "`on` stops new requests and returns when those in flight have finished, or after the " +
@@ -48,7 +47,7 @@ export const command = defineCommand({
     const rest = inFlight === 0 ? "no requests in flight" : `${inFlight} requests still in flight`;
     return print(call, answer, () => `${what} is in maintenance; ${rest}\n`);
   },
-});
+};
 
 /** Agents of earlier releases omit the fields. */
 function showEnd(call: Call, answer: Partial<MaintenanceEnd>, what: string): number {

@@ -1,7 +1,7 @@
 /** `grapevine members`: lists the members of the mesh, as this agent sees them. */
 import type { MemberShape } from "../../agent/api/shapes.ts";
 import { shortId } from "../../core/names.ts";
-import { defineCommand, switchFlag } from "../command.ts";
+import { type Definition, switchFlag } from "../command.ts";
 import { formatAge, stateCell } from "../format.ts";
 import { print } from "../output.ts";
 import { formatTable } from "../text-table.ts";
@@ -10,8 +10,7 @@ const WIDTH = 80;
 /** How long members that left or were replaced are listed without --all. */
 const LEFT_SHOWN_MS = 10 * 60_000;
 
-export const command = defineCommand({
-  path: ["members"],
+export const command: Definition = {
   summary: "list the members of the mesh",
   details:
     "Members that left more than ten minutes ago are listed only with --all, as are those that " +
@@ -46,7 +45,7 @@ export const command = defineCommand({
       ),
     );
   },
-});
+};
 
 /** The most urgent state first: other members refuse one without a valid certificate. */
 function stateOf(member: MemberShape): string {

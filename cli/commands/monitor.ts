@@ -1,11 +1,10 @@
 /** `grapevine monitor`: follows the agent's log at any level. */
 import { SETTINGS } from "../../agent/config/settings.ts";
 import { readableLine } from "../../agent/telemetry/log-line.ts";
-import { defineCommand, valueFlag } from "../command.ts";
+import { type Definition, valueFlag } from "../command.ts";
 import { reading } from "../registration-flags.ts";
 
-export const command = defineCommand({
-  path: ["monitor"],
+export const command: Definition = {
   summary: "follow the agent's log",
   details:
     "Shows new log entries, even at levels below the agent's --log-level. With --json, each " +
@@ -27,4 +26,4 @@ export const command = defineCommand({
     }
     return 0;
   },
-});
+};

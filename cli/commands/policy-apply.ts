@@ -1,11 +1,10 @@
 /** `grapevine policy apply`: applies policies on all agents. */
 
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { changePolicies, POLICY_FLAGS } from "../policies.ts";
 import { FILE_FLAGS, readPolicyFiles } from "../policy-files.ts";
 
-export const command = defineCommand({
-  path: ["policy", "apply"],
+export const command: Definition = {
   summary: "apply routes and other policies on all agents",
   details:
     "Accepts Gateway API objects. If one is invalid, none is applied. References to " +
@@ -13,4 +12,4 @@ export const command = defineCommand({
   flags: [...FILE_FLAGS, ...POLICY_FLAGS],
   examples: ["grapevine policy apply -f routes.yaml", "grapevine policy apply -f policies/"],
   run: async (call) => changePolicies(call, (await readPolicyFiles(call)).objects, false),
-});
+};

@@ -3,7 +3,7 @@ import type { ReplayedRequest } from "../../agent/policies/preview.ts";
 import type { PolicyObject } from "../../core/policy.ts";
 import {
   type Call,
-  defineCommand,
+  type Definition,
   pathFlag,
   switchFlag,
   usageError,
@@ -16,8 +16,7 @@ import { formatTable } from "../text-table.ts";
 /** A replay compares the routing of HTTP requests, and nothing else. */
 const REPLAYED_KINDS: readonly string[] = ["HTTPRoute", "GRPCRoute"];
 
-export const command = defineCommand({
-  path: ["policy", "check"],
+export const command: Definition = {
   summary: "check policy files without applying them",
   details:
     "Needs no agent. Reports each error with file, line and column. --replay asks the agent " +
@@ -52,7 +51,7 @@ export const command = defineCommand({
     };
     return print(call, result, () => `${count}, no mistakes\n`);
   },
-});
+};
 
 async function checkRequired(call: Call, file: string): Promise<number> {
   const { values } = call;

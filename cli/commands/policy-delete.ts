@@ -1,12 +1,11 @@
 /** `grapevine policy delete`: deletes policies on all agents. */
 
-import { defineCommand, usageError } from "../command.ts";
+import { type Definition, usageError } from "../command.ts";
 import { changePolicies, POLICY_FLAGS } from "../policies.ts";
 import { FILE_FLAGS, readPolicyFiles } from "../policy-files.ts";
 import { readKind } from "../policy-kinds.ts";
 
-export const command = defineCommand({
-  path: ["policy", "delete"],
+export const command: Definition = {
   summary: "delete policies on all agents",
   details: "Objects that do not exist count as deleted.",
   positionals: [{ name: "KIND/NAME", required: false }],
@@ -26,4 +25,4 @@ export const command = defineCommand({
     const { kind, apiVersion } = readKind(named.slice(0, slash));
     return changePolicies(call, [{ apiVersion, kind, metadata: { name } }], true);
   },
-});
+};

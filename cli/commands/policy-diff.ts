@@ -1,4 +1,4 @@
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 import { type Difference, differencesOf, formatDifferences } from "../policy-differences.ts";
 import { FILE_FLAGS, readPolicyFiles } from "../policy-files.ts";
@@ -19,8 +19,7 @@ const WORDS = {
   unknown: "exists; its content is encrypted and cannot be compared",
 } as const;
 
-export const command = defineCommand({
-  path: ["policy", "diff"],
+export const command: Definition = {
   summary: "show what applying policy files would change",
   details:
     "Compares field by field with the versions in force. Exits with 1 if an object would be " +
@@ -55,4 +54,4 @@ export const command = defineCommand({
     print(call, compared, () => compared.map(describe).join("") || "no differences\n");
     return compared.some(({ change }) => change === "created" || change === "changed") ? 1 : 0;
   },
-});
+};

@@ -1,7 +1,7 @@
 /** `grapevine policy get`: lists the policies in force, with their status. */
 
 import type { PolicyShape } from "../../agent/api/contract.ts";
-import { defineCommand, usageError, valueFlag } from "../command.ts";
+import { type Definition, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { readKind } from "../policy-kinds.ts";
 import { type Cell, formatTable, printable } from "../text-table.ts";
@@ -10,8 +10,7 @@ const WIDTH = 120;
 /** Reasons of Gateways that only repeat what is wrong with a listener. */
 const SUMMARIES = ["Invalid", "ListenersNotValid"];
 
-export const command = defineCommand({
-  path: ["policy", "get"],
+export const command: Definition = {
   summary: "list the policies in force, with their status",
   details:
     "The status is this agent's view of the policy. The output of -o yaml can be applied again. " +
@@ -42,7 +41,7 @@ export const command = defineCommand({
       return formatTable(policies, COLUMNS, call.terminal.style, WIDTH) + notesOf(policies);
     });
   },
-});
+};
 
 /** A policy that some agents ignore looks like protection, so they are named without being asked for. */
 function notesOf(policies: readonly PolicyShape[]): string {

@@ -1,5 +1,5 @@
 /** `grapevine policy history`: lists the versions of a policy. */
-import { type Call, defineCommand, valueFlag } from "../command.ts";
+import { type Call, type Definition, valueFlag } from "../command.ts";
 import { print, warn } from "../output.ts";
 import { differencesOf, formatDifferences } from "../policy-differences.ts";
 import { fetchHistory, findVersion, NAMESPACE_FLAG, type NamedHistory } from "../policy-history.ts";
@@ -9,8 +9,7 @@ type Version = NamedHistory["versions"][number];
 
 const WIDTH = 120;
 
-export const command = defineCommand({
-  path: ["policy", "history"],
+export const command: Definition = {
   summary: "list the versions of a policy, with who signed each and when",
   details:
     "Shows the last 20 versions, also of a deleted object. The agent asks others for those " +
@@ -41,7 +40,7 @@ export const command = defineCommand({
       formatTable(versions, columns, call.terminal.style, WIDTH),
     );
   },
-});
+};
 
 function signerCell({ signer, signerRevoked }: Version): Cell {
   return signerRevoked ? { text: `${signer} (revoked)`, style: "red" } : { text: signer };

@@ -1,12 +1,11 @@
 /** `grapevine policy rollback`: applies an earlier version of a policy again. */
 import { GrapevineError } from "../../core/errors.ts";
-import { defineCommand, valueFlag } from "../command.ts";
+import { type Definition, valueFlag } from "../command.ts";
 import { changePolicies, POLICY_FLAGS } from "../policies.ts";
 import { differencesOf, formatDifferences } from "../policy-differences.ts";
 import { fetchHistory, findVersion, type NamedHistory } from "../policy-history.ts";
 
-export const command = defineCommand({
-  path: ["policy", "rollback"],
+export const command: Definition = {
   summary: "return a policy to an earlier version on all agents",
   details:
     "The earlier content becomes a new version, signed by you, so a second rollback undoes the " +
@@ -41,7 +40,7 @@ export const command = defineCommand({
     );
     return code;
   },
-});
+};
 
 function previousOf({ versions, title }: NamedHistory): NamedHistory["versions"][number] {
   const replaces = versions[0]?.replaces ?? null;

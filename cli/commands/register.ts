@@ -1,13 +1,12 @@
 /** `grapevine register`: registers an instance that runs on this host. */
 import type { LocalInstanceShape } from "../../agent/api/shapes.ts";
 import { DEFAULT_NAMESPACE } from "../../core/names.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 import { REGISTRATION_FLAGS, readInstanceId, readRegistrationBody } from "../registration-flags.ts";
 import { readServiceName, servicePath, shortName } from "../service-names.ts";
 
-export const command = defineCommand({
-  path: ["register"],
+export const command: Definition = {
   summary: "register an instance of a service",
   details:
     "Returns once the registration is on disk and usable on this agent. Registering the same " +
@@ -33,7 +32,7 @@ export const command = defineCommand({
       return `${place}, reachable as ${dial}${obstacle(instance)}\n`;
     });
   },
-});
+};
 
 /** Why the instance receives no requests yet. */
 function obstacle({ health, check }: LocalInstanceShape): string {

@@ -1,9 +1,8 @@
 /** `grapevine reload`: reloads the agent's configuration. */
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 
-export const command = defineCommand({
-  path: ["reload"],
+export const command: Definition = {
   summary: "reload the agent's configuration",
   examples: ["grapevine reload"],
   async run(call) {
@@ -15,4 +14,4 @@ export const command = defineCommand({
       return `${effect}${later}\n`;
     });
   },
-});
+};

@@ -4,7 +4,7 @@ import { extname } from "node:path";
 import type { Report } from "../../agent/audit/report.ts";
 import {
   type Call,
-  defineCommand,
+  type Definition,
   pathFlag,
   repeatedFlag,
   usageError,
@@ -20,8 +20,7 @@ const FORMATS = ["html", "json", "csv"];
 /** Agents that do not answer take a second each, sixteen at a time. */
 const TIMEOUT_MS = 120_000;
 
-export const command = defineCommand({
-  path: ["report"],
+export const command: Definition = {
   summary: "write a report for an auditor: who may call what, and who did",
   details:
     "Also lists unused permissions, unprotected services, regions, egress, certificates and the " +
@@ -71,7 +70,7 @@ export const command = defineCommand({
     }
     return 0;
   },
-});
+};
 
 function formatOf({ values, json }: Call): string {
   const given = values.one("format") ?? (json ? "json" : undefined);

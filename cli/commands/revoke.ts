@@ -2,13 +2,12 @@
 import { resolve } from "node:path";
 import type { RevocationEffect } from "../../agent/identity/revocation-effects.ts";
 import { listNames, plural } from "../../observe/format.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print, warn } from "../output.ts";
 
 const NAMED_MAX = 20;
 
-export const command = defineCommand({
-  path: ["revoke"],
+export const command: Definition = {
   summary: "enforce a list of revoked certificates on all agents",
   details:
     "FILE is the list written by `grapevine ca revoke`. Every agent closes its connections to " +
@@ -32,7 +31,7 @@ export const command = defineCommand({
     warn(call, warningsOf(result));
     return print(call, result, () => describe(result));
   },
-});
+};
 
 /** Agents of earlier releases tell only `isNew`. */
 type Answer = Pick<RevocationEffect, "isNew"> & Partial<RevocationEffect>;

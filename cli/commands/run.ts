@@ -10,7 +10,7 @@ import { basename } from "node:path";
 import type { AgentClient } from "../../agent/api/agent-client.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { ServiceName } from "../../core/names.ts";
-import { type Call, defineCommand, switchFlag, usageError, valueFlag } from "../command.ts";
+import { type Call, type Definition, switchFlag, usageError, valueFlag } from "../command.ts";
 import { Lease } from "../lease.ts";
 import { meshHosts } from "../mesh-hosts.ts";
 import { print } from "../output.ts";
@@ -34,8 +34,7 @@ import { addWorkload } from "../workloads.ts";
 const REFUSALS: readonly string[] = ["forbidden", "not_found"];
 const DEFAULT_CHECK = { type: "tcp", intervalMs: 1_000 };
 
-export const command = defineCommand({
-  path: ["run"],
+export const command: Definition = {
   summary: "run a program as an instance of a service, or only as a workload",
   details:
     "Registers the instance, runs the program with its proxy variables set to the agent's proxy, forwards " +
@@ -59,7 +58,7 @@ export const command = defineCommand({
     "grapevine run --as shop/nightly-report -- python report.py",
   ],
   run,
-});
+};
 
 async function run(call: Call): Promise<number> {
   const { terminal, values, program, json } = call;

@@ -1,14 +1,13 @@
 /** `grapevine services`: lists services, or the instances of one. */
 import type { InstanceShape, ServiceShape } from "../../agent/api/shapes.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { formatAge, formatPairs, stateCell } from "../format.ts";
 import { print } from "../output.ts";
 import { readServiceName, servicePath, shortName } from "../service-names.ts";
 import type { Terminal } from "../terminal.ts";
 import { formatTable } from "../text-table.ts";
 
-export const command = defineCommand({
-  path: ["services"],
+export const command: Definition = {
   summary: "list services, or the instances of one",
   positionals: [{ name: "NAME", required: false, complete: "services" }],
   examples: ["grapevine services", "grapevine services shop/web --json"],
@@ -23,7 +22,7 @@ export const command = defineCommand({
     const service = await call.agent().get(path);
     return print(call, [service], () => instances(service, style));
   },
-});
+};
 
 function list(services: readonly ServiceShape[], style: Terminal["style"]): string {
   if (services.length === 0) {

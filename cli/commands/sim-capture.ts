@@ -9,7 +9,7 @@ import { capture, replay } from "../../rehearsal/capture/capture.ts";
 import { durationMs } from "../../rehearsal/files/amounts.ts";
 import { readMeshText } from "../../rehearsal/files/mesh-file.ts";
 import { Mesh } from "../../rehearsal/mesh.ts";
-import { defineCommand, pathFlag, usageError, valueFlag } from "../command.ts";
+import { type Definition, pathFlag, usageError, valueFlag } from "../command.ts";
 import { print, warn } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { openRunner } from "../rehearsal/input.ts";
@@ -30,8 +30,7 @@ function changedRoutes({ profiles }: MeshProfile, policies: readonly PolicyObjec
   });
 }
 
-export const command = defineCommand({
-  path: ["sim", "capture"],
+export const command: Definition = {
   summary: "describe the running mesh in a file for `sim try`",
   details:
     "Each agent sums up the requests that it remembers; paths and header values stay on its host, " +
@@ -71,4 +70,4 @@ export const command = defineCommand({
     const result = { mesh: file.spec, policies: file.policies, guesses, warnings };
     return print(call, result, () => (name === undefined ? "" : summary));
   },
-});
+};

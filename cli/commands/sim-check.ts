@@ -2,13 +2,12 @@ import { plural } from "../../observe/format.ts";
 import { readScenarioText } from "../../rehearsal/files/scenario-file.ts";
 import { firstOrders, type Rehearsal, rehearse } from "../../rehearsal/rehearse.ts";
 import { worstOf } from "../../rehearsal/summary.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print, warn } from "../output.ts";
 import * as input from "../rehearsal/input.ts";
 import { EXIT_CODES, EXIT_CODES_HELP, formatRehearsal, toJson } from "../rehearsal/output.ts";
 
-export const command = defineCommand({
-  path: ["sim", "check"],
+export const command: Definition = {
   summary: "check that your mesh withstands a file of scenarios",
   details:
     "Each scenario has `do` and `expect`, with the phrases of `sim try`. With --policy or " +
@@ -44,4 +43,4 @@ export const command = defineCommand({
     print(call, { judgement, scenarios: rehearsals.map(toJson) }, () => summary);
     return EXIT_CODES[judgement];
   },
-});
+};

@@ -4,7 +4,7 @@ import { pairs } from "../../lab/describe.ts";
 import { type FarmSummary, runFarm } from "../../lab/farm/farm.ts";
 import type { FarmResult } from "../../lab/farm/worker.ts";
 import { PROFILES, type ProfileChoice } from "../../sim/plans/profiles.ts";
-import { defineCommand, pathFlag, switchFlag, usageError, valueFlag } from "../command.ts";
+import { type Definition, pathFlag, switchFlag, usageError, valueFlag } from "../command.ts";
 import { outputFolder } from "../output-file.ts";
 import { readNumber } from "../plan-flags.ts";
 
@@ -13,8 +13,7 @@ const SEEDS_DEFAULT = 20;
 const COVERING_SEEDS = 100;
 const LIMIT_MINUTES_DEFAULT = 1_440;
 
-export const command = defineCommand({
-  path: ["sim", "farm"],
+export const command: Definition = {
   summary: "run many seeds across all profiles",
   details:
     "Seeds are spread over all profiles unless --profile is given. For each kind of failure, " +
@@ -66,7 +65,7 @@ export const command = defineCommand({
     const isThin = isComplete && summary.missing.length > 0;
     return summary.failures.length === 0 && !isThin ? 0 : 1;
   },
-});
+};
 
 function describeResult({ choice, report, failure }: FarmResult): string {
   const name = `${choice.profile} seed ${choice.seed}`;

@@ -5,12 +5,11 @@ import { outlineJson } from "../../agent/config/json-stream.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import { assemblePage } from "../../lab/replay/replay-page.ts";
 import { replayData } from "../../sim/replay.ts";
-import { defineCommand, pathFlag } from "../command.ts";
+import { type Definition, pathFlag } from "../command.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { readSimFile } from "../plan-flags.ts";
 
-export const command = defineCommand({
-  path: ["sim", "replay"],
+export const command: Definition = {
   summary: "create an HTML page that replays a trace",
   details:
     "The page is a single self-contained file. It has a timeline of the whole run and shows " +
@@ -34,7 +33,7 @@ export const command = defineCommand({
     terminal.out(json ? `${JSON.stringify({ page: file })}\n` : `wrote ${file}\n`);
     return 0;
   },
-});
+};
 
 function readTrace(source: string, folder: string): readonly string[] {
   const lines = readSimFile("trace", source, folder).split("\n");

@@ -5,7 +5,7 @@ import { runPlanInSlices } from "../../lab/run-plan.ts";
 import type { Plan } from "../../sim/plans/plan.ts";
 import type { Simulation } from "../../sim/simulation.ts";
 import type { TraceEvent } from "../../sim/trace.ts";
-import { defineCommand, pathFlag, switchFlag } from "../command.ts";
+import { type Definition, pathFlag, switchFlag } from "../command.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { choosePlan, PLAN_FLAGS } from "../plan-flags.ts";
 import type { Terminal } from "../terminal.ts";
@@ -15,8 +15,7 @@ const TRACE_CHUNK_LINES = 4_096;
 /** Smaller than simulated runs: real agents take real time and memory. */
 const REAL_DEFAULTS = { nodes: 6, minutes: 1 };
 
-export const command = defineCommand({
-  path: ["sim", "run"],
+export const command: Definition = {
   summary: "simulate a mesh in virtual time and inject faults",
   details:
     "Runs the production code of many nodes in a simulated network that is determined by the " +
@@ -56,7 +55,7 @@ export const command = defineCommand({
     terminal.out(json ? `${JSON.stringify(report)}\n` : describeReport(report));
     return report.violations.length === 0 ? 0 : 1;
   },
-});
+};
 
 async function runReal(
   plan: Plan,

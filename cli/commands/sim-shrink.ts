@@ -2,12 +2,11 @@
 import { writeFileSync } from "node:fs";
 import { describeShrunk, shrinkPlan } from "../../lab/farm/shrink-plan.ts";
 import type { Plan } from "../../sim/plans/plan.ts";
-import { defineCommand, pathFlag, valueFlag } from "../command.ts";
+import { type Definition, pathFlag, valueFlag } from "../command.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { readPlan } from "../plan-flags.ts";
 
-export const command = defineCommand({
-  path: ["sim", "shrink"],
+export const command: Definition = {
   summary: "reduce a failing plan to a minimal one",
   details:
     "Reruns the plan with fewer nodes and with fewer, shorter and milder faults. Writes the " +
@@ -46,7 +45,7 @@ export const command = defineCommand({
     terminal.out(json ? `${JSON.stringify(summary)}\n` : `${text}\nwrote ${file}\n`);
     return 0;
   },
-});
+};
 
 function progress({ events, nodes, virtualMs }: Plan, isFailing: boolean): string {
   const size = `${events.length} events, ${nodes} nodes, ${Math.round(virtualMs / 1_000)} s`;

@@ -2,7 +2,7 @@
 import { formatDuration, listNames } from "../../observe/format.ts";
 import { describeRange, percent } from "../../rehearsal/report/words.ts";
 import { type Sweep, type SweepRow, sweep } from "../../rehearsal/sweep.ts";
-import { defineCommand, switchFlag } from "../command.ts";
+import { type Definition, switchFlag } from "../command.ts";
 import { print, warn } from "../output.ts";
 import * as input from "../rehearsal/input.ts";
 import { paragraph } from "../rehearsal/output.ts";
@@ -12,8 +12,7 @@ import { formatTable, type TableColumn } from "../text-table.ts";
 const SEEDS = 2;
 const ROWS_SHOWN = 20;
 
-export const command = defineCommand({
-  path: ["sim", "sweep"],
+export const command: Definition = {
   summary: "rank every single failure of your mesh by its harm",
   details:
     "Simulates the loss of each zone and host, the isolation of each zone, and each service ten " +
@@ -38,7 +37,7 @@ export const command = defineCommand({
       formatSweep(result, seeds.length, call.terminal),
     );
   },
-});
+};
 
 const COLUMNS: readonly TableColumn<SweepRow>[] = [
   { title: "FAILURE", cell: ({ failure, isScreened }) => `${failure}${isScreened ? " *" : ""}` },

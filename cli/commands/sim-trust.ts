@@ -1,14 +1,13 @@
 /** `grapevine sim trust`: simulates enrolment, renewal and root rotation under faults. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { defineCommand, switchFlag, valueFlag } from "../command.ts";
+import { type Definition, switchFlag, valueFlag } from "../command.ts";
 import { formatPairs } from "../format.ts";
 import { print } from "../output.ts";
 import { readNumber } from "../plan-flags.ts";
 
 const SEEDS_DEFAULT = 20;
 
-export const command = defineCommand({
-  path: ["sim", "trust"],
+export const command: Definition = {
   summary: "simulate enrolment, renewal and root rotation under faults",
   details:
     "Each seed runs two issuers, invited hosts and intruders through revocations and a root " +
@@ -57,4 +56,4 @@ export const command = defineCommand({
     );
     return failures.length === 0 ? 0 : 1;
   },
-});
+};

@@ -3,14 +3,13 @@ import { writeFileSync } from "node:fs";
 import { inputError } from "../../rehearsal/files/mesh-file.ts";
 import { firstOrders, rehearse } from "../../rehearsal/rehearse.ts";
 import { isDashboardBuilt, renderPage } from "../../rehearsal/report/page.ts";
-import { type Call, defineCommand, pathFlag, repeatedFlag, switchFlag } from "../command.ts";
+import { type Call, type Definition, pathFlag, repeatedFlag, switchFlag } from "../command.ts";
 import { print, warn } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import * as input from "../rehearsal/input.ts";
 import { EXIT_CODES, EXIT_CODES_HELP, formatRehearsal, toJson } from "../rehearsal/output.ts";
 
-export const command = defineCommand({
-  path: ["sim", "try"],
+export const command: Definition = {
   summary: "show what clients would see of a fault in your mesh",
   details:
     "Simulates the mesh file that `sim capture` writes. A FAULT is kill, power, freeze, cut or " +
@@ -58,7 +57,7 @@ export const command = defineCommand({
     }
     return EXIT_CODES[rehearsal.judgement];
   },
-});
+};
 
 function pageFile({ values, terminal }: Call): string | undefined {
   const name = values.one("html");

@@ -1,6 +1,6 @@
 /** `grapevine status`: shows whether the mesh is healthy, and the state of the agent. */
 import type { NodeStatus } from "../../agent/api/status.ts";
-import { defineCommand, usageError, valueFlag } from "../command.ts";
+import { type Definition, usageError, valueFlag } from "../command.ts";
 import { formatAge } from "../format.ts";
 import { print, warnOfUnheard } from "../output.ts";
 import { columns, printable } from "../text-table.ts";
@@ -15,8 +15,7 @@ const RARE_STANDINGS = ["revoked", "replaced"];
 /** By severity. */
 const LEVELS = ["warning", "critical"];
 
-export const command = defineCommand({
-  path: ["status"],
+export const command: Definition = {
   summary: "show whether the mesh is healthy, and the state of the agent",
   details:
     "Queries all agents, which takes a second at most. Each finding shows what is wrong, since " +
@@ -49,7 +48,7 @@ export const command = defineCommand({
       failOn !== undefined && LEVELS.indexOf(mesh?.level ?? "ok") >= LEVELS.indexOf(failOn);
     return isFailure ? 1 : 0;
   },
-});
+};
 
 function rows(status: StatusShape): string[][] {
   // An agent that has not been restarted since an upgrade may omit newer fields.

@@ -1,11 +1,10 @@
 /** `grapevine store backup`: copies a store while its hosts run. */
 import { backUpStore } from "../../transport/actor-store/copy.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 import { describeCopy, locationOf, progressOf, STORE_FLAG } from "../store.ts";
 
-export const command = defineCommand({
-  path: ["store", "backup"],
+export const command: Definition = {
   summary: "copy a store to a file while it is in use",
   details:
     "The copy shows one moment, for all actors and the messages between them. It is itself an " +
@@ -18,4 +17,4 @@ export const command = defineCommand({
     const copied = await backUpStore(locationOf(call), file, progressOf(call));
     return print(call, { file, ...copied }, () => `wrote ${file} (${describeCopy(copied)})\n`);
   },
-});
+};

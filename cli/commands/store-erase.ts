@@ -1,13 +1,12 @@
 /** `grapevine store erase`: removes all that a store holds for one actor. */
 import { randomInt } from "node:crypto";
 import { TABLES } from "../../transport/actor-store/columns.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 import { actorOf, NAMESPACE_FLAG, STORE_FLAG, storeOf } from "../store.ts";
 import { printable } from "../text-table.ts";
 
-export const command = defineCommand({
-  path: ["store", "erase"],
+export const command: Definition = {
   summary: "remove an actor from a store",
   details:
     "Removes its state, collections, reminders, receipts and the messages that wait for it. Its " +
@@ -32,4 +31,4 @@ export const command = defineCommand({
       found ? `erased ${name}\n` : `the store held nothing for ${name}\n`,
     );
   },
-});
+};

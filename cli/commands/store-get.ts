@@ -1,7 +1,7 @@
 /** `grapevine store get`: shows what a store holds for one actor. */
 import type { ActorRow, EntryRow } from "../../core/actors/store/contract.ts";
 import { GrapevineError } from "../../core/errors.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 import {
   actorOf,
@@ -14,8 +14,7 @@ import {
   storeOf,
 } from "../store.ts";
 
-export const command = defineCommand({
-  path: ["store", "get"],
+export const command: Definition = {
   summary: "show the saved state of an actor",
   details:
     "Prints the state, the entries of its collections, and its messages and reminders as JSON.",
@@ -39,4 +38,4 @@ export const command = defineCommand({
     const found = { ...actor, version, state, entries, messages };
     return print(call, found, () => `${JSON.stringify(found, null, 2)}\n`);
   },
-});
+};

@@ -1,11 +1,10 @@
 /** `grapevine store init`: creates a store for durable actors. */
 import { newStore, openStore } from "../../transport/actor-store/open.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 import { locationOf, STORE_FLAG } from "../store.ts";
 
-export const command = defineCommand({
-  path: ["store", "init"],
+export const command: Definition = {
   summary: "create a store for durable actors",
   details:
     "Creates an SQLite file, or the schema grapevine in an existing PostgreSQL database. A store " +
@@ -25,4 +24,4 @@ export const command = defineCommand({
       created ? `created the store ${id} at ${name}\n` : `${name} holds the store ${id} already\n`,
     );
   },
-});
+};

@@ -1,6 +1,6 @@
 /** `grapevine store list`: lists the actors that have saved state. */
 import type { ActorRow } from "../../core/actors/store/contract.ts";
-import { defineCommand, usageError, valueFlag } from "../command.ts";
+import { type Definition, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import {
   LIMIT_FLAG,
@@ -12,8 +12,7 @@ import {
 } from "../store.ts";
 import { formatTable } from "../text-table.ts";
 
-export const command = defineCommand({
-  path: ["store", "list"],
+export const command: Definition = {
   summary: "list the actors in a store",
   details: "Lists the actors that have saved state, by type and key.",
   positionals: [{ name: "TYPE", required: false }],
@@ -49,4 +48,4 @@ export const command = defineCommand({
           ),
     );
   },
-});
+};

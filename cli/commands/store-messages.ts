@@ -1,5 +1,5 @@
 /** `grapevine store messages`: lists the messages and reminders that have not run yet. */
-import { defineCommand, switchFlag } from "../command.ts";
+import { type Definition, switchFlag } from "../command.ts";
 import { print } from "../output.ts";
 import {
   LIMIT_FLAG,
@@ -12,8 +12,7 @@ import {
 } from "../store.ts";
 import { formatTable } from "../text-table.ts";
 
-export const command = defineCommand({
-  path: ["store", "messages"],
+export const command: Definition = {
   summary: "list waiting messages and reminders",
   details:
     "Oldest first. A message is parked after 30 failed tries, or 5 that ended its process; `store retry` runs it again.",
@@ -49,4 +48,4 @@ export const command = defineCommand({
           ),
     );
   },
-});
+};

@@ -1,11 +1,10 @@
 /** `grapevine store move`: takes a store to another file or database. */
 import { moveStore } from "../../transport/actor-store/copy.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 import { describeCopy, locationOf, progressOf } from "../store.ts";
 
-export const command = defineCommand({
-  path: ["store", "move"],
+export const command: Definition = {
   summary: "move a store to another file or database",
   details:
     "Seals FROM, creates TO, copies everything, compares digests, and only then lets hosts use " +
@@ -30,4 +29,4 @@ export const command = defineCommand({
         : `moved the store (${describeCopy(copied)}); start its hosts with the new location\n`,
     );
   },
-});
+};

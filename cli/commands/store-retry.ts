@@ -1,11 +1,10 @@
 /** `grapevine store retry`: runs failed messages again. */
 import { GrapevineError } from "../../core/errors.ts";
-import { defineCommand, switchFlag, usageError } from "../command.ts";
+import { type Definition, switchFlag, usageError } from "../command.ts";
 import { print } from "../output.ts";
 import { STORE_FLAG, storeOf, wholeNumber } from "../store.ts";
 
-export const command = defineCommand({
-  path: ["store", "retry"],
+export const command: Definition = {
   summary: "run failed messages again",
   details: "Makes a message that has failed due at once, and gives it 30 new tries.",
   positionals: [{ name: "ID", required: false }],
@@ -29,4 +28,4 @@ export const command = defineCommand({
       () => `${retried} ${retried === 1 ? "message is" : "messages are"} due again\n`,
     );
   },
-});
+};

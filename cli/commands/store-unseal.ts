@@ -1,11 +1,10 @@
 /** `grapevine store unseal`: takes back a move. */
 import { GrapevineError } from "../../core/errors.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 import { STORE_FLAG, storeOf } from "../store.ts";
 
-export const command = defineCommand({
-  path: ["store", "unseal"],
+export const command: Definition = {
   summary: "use the source of an abandoned move again",
   details:
     "Only for a move whose target will never be used: whatever hosts have saved in the target is " +
@@ -23,4 +22,4 @@ export const command = defineCommand({
       () => `${store.name} can be used again\n`,
     );
   },
-});
+};

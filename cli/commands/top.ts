@@ -1,4 +1,4 @@
-import { defineCommand, switchFlag } from "../command.ts";
+import { type Definition, switchFlag } from "../command.ts";
 import { print, warnOfUnheard } from "../output.ts";
 import { SORTS, topScreen } from "../top-screen.ts";
 
@@ -12,8 +12,7 @@ const CLEAR_LINE = "\x1b[K";
 const CLEAR_REST = "\x1b[J";
 const CLEAR_SCREEN = "\x1b[2J";
 
-export const command = defineCommand({
-  path: ["top"],
+export const command: Definition = {
   summary: "show a live list of services and their problems",
   details:
     "Shows the same figures as the dashboard, refreshed every two seconds. Press s to change the " +
@@ -61,4 +60,4 @@ export const command = defineCommand({
     }
     return 0;
   },
-});
+};

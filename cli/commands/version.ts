@@ -1,10 +1,9 @@
 /** `grapevine version`. */
 import { VERSION } from "../../agent/version.ts";
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 
-export const command = defineCommand({
-  path: ["version"],
+export const command: Definition = {
   summary: "print the version",
   examples: ["grapevine version"],
   async run(call) {
@@ -16,4 +15,4 @@ export const command = defineCommand({
       () => `grapevine ${VERSION} (Node ${node}, ${platform})\n`,
     );
   },
-});
+};

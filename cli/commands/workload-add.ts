@@ -1,7 +1,7 @@
 /** `grapevine workload add`: creates credentials for the programs of a workload. */
 import { chownSync } from "node:fs";
 import { GrapevineError } from "../../core/errors.ts";
-import { defineCommand, pathFlag, switchFlag, usageError, valueFlag } from "../command.ts";
+import { type Definition, pathFlag, switchFlag, usageError, valueFlag } from "../command.ts";
 import { print } from "../output.ts";
 import { outputFile, writing } from "../output-file.ts";
 import { httpsVariables, proxyVariables } from "../proxy-variables.ts";
@@ -10,8 +10,7 @@ import { addWorkload } from "../workloads.ts";
 
 const UID = /^\d{1,10}$/;
 
-export const command = defineCommand({
-  path: ["workload", "add"],
+export const command: Definition = {
   summary: "let programs call services as a workload",
   details:
     "Writes the environment variables that make programs use the agent's proxy as this workload. " +
@@ -64,4 +63,4 @@ export const command = defineCommand({
       return `wrote the environment of ${added.workload} to ${path}\n`;
     });
   },
-});
+};

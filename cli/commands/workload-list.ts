@@ -1,9 +1,8 @@
 /** `grapevine workload list`: lists the workloads that have credentials on this host. */
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 
-export const command = defineCommand({
-  path: ["workload", "list"],
+export const command: Definition = {
   summary: "list the workloads of this host",
   details: "Lists the workloads created by `workload add` and `run`.",
   examples: ["grapevine workload list"],
@@ -15,4 +14,4 @@ export const command = defineCommand({
         : found.map(({ workload }) => `${workload}\n`).join("");
     });
   },
-});
+};

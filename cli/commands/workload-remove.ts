@@ -1,10 +1,9 @@
 /** `grapevine workload remove`: invalidates the password of a workload. */
-import { defineCommand } from "../command.ts";
+import type { Definition } from "../command.ts";
 import { print } from "../output.ts";
 import { readServiceName } from "../service-names.ts";
 
-export const command = defineCommand({
-  path: ["workload", "remove"],
+export const command: Definition = {
   summary: "stop programs from calling services as a workload",
   details:
     "From the next request on, programs that still use its password are treated like any other " +
@@ -17,4 +16,4 @@ export const command = defineCommand({
     const removed = await call.agent().request("DELETE", path);
     return print(call, removed, () => `removed the workload ${namespace}/${name}\n`);
   },
-});
+};
