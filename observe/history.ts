@@ -47,17 +47,17 @@ const NOT_REACHED: ReadonlySet<string> = new Set(["unreachable", "link_reset"]);
 const TIMED_OUT = "a timeout of the caller";
 
 /** Each is "" where it does not apply. */
-interface FlowDetails {
-  /** The service that the caller addressed, and the rule of its route, if a route chose the destination. */
-  readonly parent: string;
-  readonly rule: string;
-  /** Of calls of gRPC services and actors; under a DataPolicy, also a method with its path template. */
-  readonly method: string;
-  /** Of requests that did not succeed: "503", "gRPC INTERNAL", or an error of the mesh. */
-  readonly ending: string;
-}
+type FlowDetails = Readonly<typeof PLAIN>;
 
-const PLAIN: FlowDetails = { parent: "", rule: "", method: "", ending: "" };
+const PLAIN = {
+  /** The service that the caller addressed, and the rule of its route, if a route chose the destination. */
+  parent: "",
+  rule: "",
+  /** Of calls of gRPC services and actors; under a DataPolicy, also a method with its path template. */
+  method: "",
+  /** Of requests that did not succeed: "503", "gRPC INTERNAL", or an error of the mesh. */
+  ending: "",
+};
 
 export interface FlowName extends FlowDetails {
   readonly from: string;

@@ -6,7 +6,17 @@
 import { decode, encode } from "../core/codec.ts";
 import { isBytes, isRecord } from "../core/trust/fields.ts";
 import type { ClosedBucket, NumberedFlow } from "./history.ts";
-import { count, listOf, number, oneOf, or, orNull, row, text } from "./tolerant-reader.ts";
+import {
+  count,
+  listOf,
+  number,
+  oneOf,
+  or,
+  orNull,
+  type RowOf,
+  row,
+  text,
+} from "./tolerant-reader.ts";
 
 /** In place of the version of an actor call. */
 const QUESTION_MARK = 0xd0;
@@ -20,66 +30,19 @@ const FLOW_OVERHEAD = 72;
 const EVENTS_MAX = 200;
 const ROWS_MAX = 500;
 
-export interface ReportQuestion {
-  readonly kind: "report";
-  /** The last flow and event that are known. */
-  readonly flow: number;
-  readonly event: number;
-  /** All buckets from `oldest` and before `next` are known; both 0 at first. */
-  readonly oldest: number;
-  readonly next: number;
-}
+export type ReportQuestion = RowOf<typeof readReportQuestion>;
 
-export interface ReportedEvent {
-  readonly seq: number;
-  readonly at: number;
-  /** A MeshEventType, such as "member.dead". */
-  readonly type: string;
-  /** The member's or the instance's name. */
-  readonly subject: string;
-  readonly service: string;
-  readonly agent: string;
-  readonly detail: string;
-}
+export type ReportedEvent = RowOf<typeof event>;
 
-export interface Doubt {
-  readonly name: string;
-  readonly state: "suspect" | "dead" | "left";
-}
+export type Doubt = RowOf<typeof doubt>;
 
-export interface BrokenInstance {
-  readonly service: string;
-  readonly instance: string;
-  readonly state: "open" | "half-open";
-}
+export type BrokenInstance = RowOf<typeof breaker>;
 
 /** An address that an agent advertises, and that its peers have dialled in vain. */
-export interface UnreachedAddress {
-  readonly address: string;
-  /** The names of those peers, as a phrase. */
-  readonly from: string;
-  readonly why: string;
-  readonly remedy: string;
-}
+export type UnreachedAddress = RowOf<typeof unreached>;
 
 /** A process that hosts an actor type. Counts are of the last half minute; the rest is as in its vitals. */
-export interface HostCondition {
-  readonly service: string;
-  readonly instance: string;
-  /** The median; null without commits. */
-  readonly commitMs: number | null;
-  readonly conflicts: number;
-  readonly failedMessages: number;
-  readonly failingSince: number;
-  readonly stuck: number;
-  readonly stuckSince: number;
-  readonly dueMs: number | null;
-  readonly storeError: string;
-  readonly storeFailingMs: number;
-  /** Its store is not that of the other hosts: it refuses calls, or was not allowed to start. */
-  readonly mismatch?: "running" | "refused";
-  readonly mismatchSince?: number;
-}
+export type HostCondition = RowOf<typeof hostVitals> & Partial<RowOf<typeof storeMismatch>>;
 
 export interface TrustCondition {
   /** Why the agent cannot renew, use or store a certificate; "" if all is well. */
@@ -95,25 +58,12 @@ export interface TrustCondition {
 export const OLDER_AGENTS_MAX = 50;
 
 /** A finding that an agent makes about its platform, a port of a Gateway, or a pod or a container whose calls it does not take. */
-export interface Concern {
-  readonly rule: "uncaptured" | "platform" | "gateway_listener";
-  /** Identifies it in the whole mesh, such as the name of a pod. */
-  readonly subject: string;
-  readonly title: string;
-  readonly reason: string;
-  readonly remedy: string;
-  readonly isCritical: boolean;
-  readonly sinceMs: number;
-}
+export type Concern = RowOf<typeof concern>;
 
 export const CONCERNS_MAX = 50;
 
 /** A health check whose server answers, but with a status that fails it. */
-export interface FailedCheck {
-  readonly service: string;
-  readonly instance: string;
-  readonly status: number;
-}
+export type FailedCheck = RowOf<typeof failedCheck>;
 
 export const FAILED_CHECKS_MAX = 50;
 
@@ -251,10 +201,12 @@ export function decodeQuestion(payload: Uint8Array): Record<string, unknown> | u
 }
 
 /** Undefined if it is another question. */
-export const readReportQuestion = row<ReportQuestion>({
+export const readReportQuestion = row({
   kind: oneOf("report"),
+  /** The last flow and event that are known. */
   flow: count,
   event: count,
+  /** All buckets from `oldest` and before `next` are known; both 0 at first. */
   oldest: count,
   next: count,
 });
@@ -268,19 +220,26 @@ export function decodeReport(bytes: Uint8Array): AgentReport | undefined {
   return readReport(decode(bytes));
 }
 
-const doubt = row<Doubt>({ name: text, state: oneOf("suspect", "dead", "left") });
-const breaker = row<BrokenInstance>({
+const doubt = row({ name: text, state: oneOf("suspect", "dead", "left") });
+const breaker = row({
   service: text,
   instance: text,
   state: oneOf("open", "half-open"),
 });
-const unreached = row<UnreachedAddress>({ address: text, from: text, why: text, remedy: text });
+const unreached = row({
+  address: text,
+  /** The names of those peers, as a phrase. */
+  from: text,
+  why: text,
+  remedy: text,
+});
 const detour = row({ agent: text, ms: count });
 const waiting = row({ agent: text, count });
 const activations = row({ service: text, instance: text, count });
-const hostVitals = row<Omit<HostCondition, "mismatch" | "mismatchSince">>({
+const hostVitals = row({
   service: text,
   instance: text,
+  /** The median; null without commits. */
   commitMs: orNull(number),
   conflicts: or(count, 0),
   failedMessages: or(count, 0),
@@ -291,7 +250,8 @@ const hostVitals = row<Omit<HostCondition, "mismatch" | "mismatchSince">>({
   storeError: or(text, ""),
   storeFailingMs: or(count, 0),
 });
-const storeMismatch = row<Pick<HostCondition, "mismatch" | "mismatchSince">>({
+const storeMismatch = row({
+  /** Its store is not that of the other hosts: it refuses calls, or was not allowed to start. */
   mismatch: oneOf("running", "refused"),
   mismatchSince: count,
 });
@@ -299,9 +259,10 @@ function actorHost(value: unknown): HostCondition | undefined {
   const host = hostVitals(value);
   return host && { ...host, ...storeMismatch(value) };
 }
-const failedCheck = row<FailedCheck>({ service: text, instance: text, status: count });
-const concern = row<Concern>({
-  rule: or(oneOf("uncaptured", "platform", "gateway_listener"), "platform"),
+const failedCheck = row({ service: text, instance: text, status: count });
+const concern = row({
+  rule: or(oneOf("uncaptured", "platform", "gateway_listener"), "platform" as const),
+  /** Identifies it in the whole mesh, such as the name of a pod. */
   subject: text,
   title: text,
   reason: or(text, ""),
@@ -320,10 +281,12 @@ const flow = row<NumberedFlow>({
   method: or(text, ""),
   ending: or(text, ""),
 });
-const event = row<ReportedEvent>({
+const event = row({
   seq: count,
   at: count,
+  /** A MeshEventType, such as "member.dead". */
   type: text,
+  /** The member's or the instance's name. */
   subject: or(text, ""),
   service: or(text, ""),
   agent: or(text, ""),

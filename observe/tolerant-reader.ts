@@ -10,6 +10,9 @@ const TEXT_MAX = 4_096;
 /** Undefined if the value is missing or unreadable. */
 export type Reader<Value> = (value: unknown) => Value | undefined;
 
+/** The type of the rows that a reader yields. */
+export type RowOf<Read extends Reader<object>> = Readonly<NonNullable<ReturnType<Read>>>;
+
 /** A reader for each field. */
 export type Shape<Row extends object> = {
   readonly [Name in keyof Row]-?: Reader<Row[Name]>;
@@ -44,7 +47,7 @@ export function orNull<Value>(read: Reader<Value>): Reader<Value | null> {
 }
 
 /** Leaves out unreadable items, and those beyond the maximum. */
-export function listOf<Item>(read: Reader<Item>, itemsMax: number): Reader<Item[]> {
+export function listOf<Item>(read: Reader<Item>, itemsMax: number): Reader<readonly Item[]> {
   return (value) => {
     if (!Array.isArray(value)) return undefined;
     const items = (value as readonly unknown[]).slice(0, itemsMax).map(read);

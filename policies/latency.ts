@@ -21,28 +21,21 @@ import type { LatencyEstimate } from "../core/router/policy.ts";
 import type { Millis } from "../core/types.ts";
 import type { TailLatency } from "./tail-latency.ts";
 
-export interface LatencyConfig {
+export type LatencyConfig = Readonly<typeof LATENCY_DEFAULTS>;
+
+export const LATENCY_DEFAULTS = {
   /** Time in which an estimate loses all but 1/e of its weight. Linkerd uses 10 s. */
-  readonly decayMs: number;
+  decayMs: 2_500,
   /**
    * The same until an instance has responded `coldAnswers` times. Its code and connections are
    * still cold: a first response that takes a hundred times as long as later ones says nothing.
    */
-  readonly coldDecayMs: number;
-  readonly coldAnswers: number;
-  /** The minimum latency that a failure counts as. */
-  readonly failureMs: number;
-  readonly floorMs: number;
-  /** The cost of an instance whose first request is pending. */
-  readonly unansweredMs: number;
-}
-
-export const LATENCY_DEFAULTS: LatencyConfig = {
-  decayMs: 2_500,
   coldDecayMs: 250,
   coldAnswers: 10,
+  /** The minimum latency that a failure counts as. */
   failureMs: 200,
   floorMs: 2,
+  /** The cost of an instance whose first request is pending. */
   unansweredMs: 1_000,
 };
 

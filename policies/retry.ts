@@ -26,21 +26,14 @@ import type { Millis } from "../core/types.ts";
 import type { SharedWindow } from "./shared-window.ts";
 import { Window } from "./window.ts";
 
-export interface RetryConfig {
-  /** Attempts per request, including the first. */
-  readonly attemptsMax: number;
-  /** Retries allowed per request in the window. */
-  readonly budgetShare: number;
-  /** Retries per second that are always allowed. */
-  readonly budgetFloorPerSecond: number;
-  readonly windowSeconds: number;
-  readonly backoffBaseMs: number;
-  readonly backoffMaxMs: number;
-}
+export type RetryConfig = Readonly<typeof RETRY_DEFAULTS>;
 
-export const RETRY_DEFAULTS: RetryConfig = {
+export const RETRY_DEFAULTS = {
+  /** Attempts per request, including the first. */
   attemptsMax: ATTEMPTS_MAX,
+  /** Retries allowed per request in the window. */
   budgetShare: 0.2,
+  /** Retries per second that are always allowed. */
   budgetFloorPerSecond: 10,
   windowSeconds: 10,
   backoffBaseMs: 25,

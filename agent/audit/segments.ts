@@ -4,18 +4,13 @@ import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type ParsedLine, parseLine } from "./entry.ts";
 
-export interface Retention {
-  readonly segmentBytes: number;
-  /** A file is also closed at this age, so that a quiet agent's old entries expire. */
-  readonly segmentMs: number;
-  readonly bytesMax: number;
-  readonly ageMsMax: number;
-}
+export type Retention = Readonly<typeof AUDIT_RETENTION>;
 
 const DAY_MS = 86_400_000;
 
-export const AUDIT_RETENTION: Retention = {
+export const AUDIT_RETENTION = {
   segmentBytes: 4 * 1024 * 1024,
+  /** A file is also closed at this age, so that a quiet agent's old entries expire. */
   segmentMs: 7 * DAY_MS,
   bytesMax: 128 * 1024 * 1024,
   ageMsMax: 400 * DAY_MS,

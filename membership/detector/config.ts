@@ -6,83 +6,57 @@
  * later.
  */
 
-export interface MembershipConfig {
+export type MembershipConfig = Readonly<typeof LAN>;
+
+export const LAN = {
   /** Number of fixed observers per member. Rapid and Orleans use 10, Pekko 9; 8 keeps 2K links. */
-  readonly observers: number;
+  observers: 8,
   /** Up to this many other members, the mesh is fully connected. */
-  readonly fullMeshMax: number;
+  fullMeshMax: 16,
   /**
    * Connections to random members in addition to the overlay's, so that rumours also travel outside
    * it.
    */
-  readonly randomLinks: number;
+  randomLinks: 4,
   /** Above this number, connections that this node does not need are closed. */
-  readonly connectionsMax: number;
+  connectionsMax: 48,
   /** Maximum number of concurrent dials. */
-  readonly dialsMax: number;
-
+  dialsMax: 16,
+  // memberlist's LAN profile probes every second with a timeout of 500 ms. Ours probes fixed peers
+  // over open connections, so the same rate costs 8 small packets per second at any cluster size.
   /** Each subject is probed once per interval; local health stretches it up to nine times. */
-  readonly probeIntervalMs: number;
+  probeIntervalMs: 1_000,
   /** An answer later than this counts as a miss; three times the round trip if that is longer. */
-  readonly probeTimeoutMs: number;
+  probeTimeoutMs: 500,
   /** Upper bound of the adaptive timeout, before local health stretches it. */
-  readonly probeTimeoutMsMax: number;
+  probeTimeoutMsMax: 2_000,
   /** Members asked to probe a silent one indirectly (SWIM's k). */
-  readonly indirectProbes: number;
-
+  indirectProbes: 3,
+  // With 10 members, a stopped process is dead for all nodes after 1.5 s (two misses) + 4 s +
+  // dissemination.
   /** Suspicion lasts at least base + perDecade * log10(members) … */
-  readonly suspicionBaseMs: number;
-  readonly suspicionPerDecadeMs: number;
+  suspicionBaseMs: 3_000,
+  suspicionPerDecadeMs: 1_000,
   /** … and at most this many times longer if no other member confirms it (Lifeguard's beta). */
-  readonly suspicionMaxFactor: number;
-
+  suspicionMaxFactor: 6,
   /** New rumours are pushed after this delay, so that those arriving together are sent together. */
-  readonly pushDelayMs: number;
+  pushDelayMs: 20,
   /** Interval at which pending rumours are pushed again. */
-  readonly rumourIntervalMs: number;
-  readonly rumourFanout: number;
+  rumourIntervalMs: 200,
+  rumourFanout: 4,
   /**
    * Each member sends a rumour mult * ceil(ln(members + 1)) times, minus the times it receives it
    * again.
    */
-  readonly retransmitMult: number;
-  /** After this time, every member knows a change, unless the network is disturbed. */
-  readonly newsMs: number;
-  /** Interval at which the whole table is compared with that of one random neighbour. */
-  readonly syncIntervalMs: number;
-
-  /** Dead members and seeds are retried forever; the backoff doubles up to these bounds. */
-  readonly deadRetryIntervalMsMax: number;
-  readonly seedRetryIntervalMsMax: number;
-  /** A dial without any result counts as failed after this time. */
-  readonly dialTimeoutMs: number;
-}
-
-export const LAN: MembershipConfig = {
-  observers: 8,
-  fullMeshMax: 16,
-  randomLinks: 4,
-  connectionsMax: 48,
-  dialsMax: 16,
-  // memberlist's LAN profile probes every second with a timeout of 500 ms. Ours probes fixed peers
-  // over open connections, so the same rate costs 8 small packets per second at any cluster size.
-  probeIntervalMs: 1_000,
-  probeTimeoutMs: 500,
-  probeTimeoutMsMax: 2_000,
-  indirectProbes: 3,
-  // With 10 members, a stopped process is dead for all nodes after 1.5 s (two misses) + 4 s +
-  // dissemination.
-  suspicionBaseMs: 3_000,
-  suspicionPerDecadeMs: 1_000,
-  suspicionMaxFactor: 6,
-  pushDelayMs: 20,
-  rumourIntervalMs: 200,
-  rumourFanout: 4,
   retransmitMult: 3,
+  /** After this time, every member knows a change, unless the network is disturbed. */
   newsMs: 250,
+  /** Interval at which the whole table is compared with that of one random neighbour. */
   syncIntervalMs: 10_000,
+  /** Dead members and seeds are retried forever; the backoff doubles up to these bounds. */
   deadRetryIntervalMsMax: 5_000,
   seedRetryIntervalMsMax: 30_000,
+  /** A dial without any result counts as failed after this time. */
   dialTimeoutMs: 12_000,
 };
 

@@ -30,29 +30,21 @@ import {
   LEAF_LEVEL,
 } from "./fingerprint-tree.ts";
 
-export interface AntiEntropyConfig {
-  /** Interval between sessions while stores are known to differ. */
-  readonly differIntervalMs: number;
-  /** Interval between sessions otherwise. */
-  readonly calmIntervalMs: number;
-  /** A node of the tree with at most this many items is listed instead of descended. */
-  readonly listItemsMax: number;
-  /** Maximum size of the documents in one answer. */
-  readonly answerBytesMax: number;
-  /** Cost budget per peer: bytes in and out, with a surcharge for refused messages. */
-  readonly peerBytesPerSecond: number;
-  readonly peerBurstBytes: number;
-  /** New own statements are sent directly to up to this many connected peers. */
-  readonly pushPeersMax: number;
-}
+export type AntiEntropyConfig = Readonly<typeof ANTI_ENTROPY_DEFAULTS>;
 
-export const ANTI_ENTROPY_DEFAULTS: AntiEntropyConfig = {
+export const ANTI_ENTROPY_DEFAULTS = {
+  /** Interval between sessions while stores are known to differ. */
   differIntervalMs: 1_000,
+  /** Interval between sessions otherwise. */
   calmIntervalMs: 5_000,
+  /** A node of the tree with at most this many items is listed instead of descended. */
   listItemsMax: 16,
+  /** Maximum size of the documents in one answer. */
   answerBytesMax: 128 * 1024,
+  /** Cost budget per peer: bytes in and out, with a surcharge for refused messages. */
   peerBytesPerSecond: 8 * 1024 * 1024,
   peerBurstBytes: 16 * 1024 * 1024,
+  /** New own statements are sent directly to up to this many connected peers. */
   pushPeersMax: 20,
 };
 

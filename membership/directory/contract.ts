@@ -5,45 +5,32 @@
 import { MEMBERS_MAX } from "../../core/limits.ts";
 import type { MemberState, NodeId } from "../../core/types.ts";
 import type { MembershipOptions } from "../detector/options.ts";
-import { ANTI_ENTROPY_DEFAULTS, type AntiEntropyConfig } from "./anti-entropy.ts";
+import { ANTI_ENTROPY_DEFAULTS } from "./anti-entropy.ts";
 import type { OwnerCheck } from "./document-codec.ts";
 import type { StatementReader } from "./statement-reader.ts";
 
-export interface DirectoryConfig {
+export type DirectoryConfig = Readonly<typeof DIRECTORY_DEFAULTS>;
+
+export const DIRECTORY_DEFAULTS = {
   /**
    * This node's region, as in its certificate and document; it selects the topic to publish on.
    * Empty if regions are not used.
    */
-  readonly region: string;
-  /** If false, documents spread by anti-entropy alone. */
-  readonly pushEnabled: boolean;
-  /** How long other nodes keep the documents of an owner that is gone. */
-  readonly leaseMs: number;
-  /** Minimum interval between this node's own publications after the initial burst. */
-  readonly publishIntervalMs: number;
-  /** Rate limit on the pushes accepted from one owner. */
-  readonly ownerPushesPerSecond: number;
-  readonly ownerPushBurst: number;
-  /** Number of refused messages remembered, and for how long. */
-  readonly quarantineMax: number;
-  readonly quarantineMs: number;
-  readonly ownersMax: number;
-  /** Limit on the total size of all messages. */
-  readonly storedBytesMax: number;
-  readonly sweepIntervalMs: number;
-  readonly antiEntropy: AntiEntropyConfig;
-}
-
-export const DIRECTORY_DEFAULTS: DirectoryConfig = {
   region: "",
+  /** If false, documents spread by anti-entropy alone. */
   pushEnabled: true,
+  /** How long other nodes keep the documents of an owner that is gone. */
   leaseMs: 12 * 3_600_000,
+  /** Minimum interval between this node's own publications after the initial burst. */
   publishIntervalMs: 1_000,
+  /** Rate limit on the pushes accepted from one owner. */
   ownerPushesPerSecond: 2,
   ownerPushBurst: 20,
+  /** Number of refused messages remembered, and for how long. */
   quarantineMax: 1_024,
   quarantineMs: 600_000,
   ownersMax: MEMBERS_MAX,
+  /** Limit on the total size of all messages. */
   storedBytesMax: 512 * 1024 * 1024,
   sweepIntervalMs: 60_000,
   antiEntropy: ANTI_ENTROPY_DEFAULTS,

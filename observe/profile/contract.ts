@@ -4,7 +4,7 @@
  */
 
 import type { Unheard } from "../contract.ts";
-import { count, listOf, number, or, row, text } from "../tolerant-reader.ts";
+import { count, listOf, number, or, type RowOf, row, text } from "../tolerant-reader.ts";
 
 /** Evenly spaced values out of `count`, in ascending order, in whole microseconds. */
 export interface Sample {
@@ -17,65 +17,14 @@ export interface LoadClass extends Sample {
   readonly found: number;
 }
 
-export interface ServiceProfile {
-  readonly service: string;
-  readonly requests: number;
-  /** Those that failed although none of their calls did. */
-  readonly ownErrors: number;
-  /** The most that one instance had at a time. */
-  readonly peak: number;
-  /** The time during which none of a request's known calls was running. */
-  readonly ownTimes: readonly LoadClass[];
-}
+export type ServiceProfile = RowOf<typeof service>;
 
-export interface EdgeProfile {
-  /** A service, or CLIENTS. */
-  readonly from: string;
-  readonly to: string;
-  /** The rule of a route that the calls matched, or "". */
-  readonly rule: string;
-  /** The service that the route chose; otherwise `to`. */
-  readonly backend: string;
-  readonly calls: number;
-  /** Those whose trace shows the request for which they were made. */
-  readonly joined: number;
-  /** The sum of the times from that request's start to theirs. */
-  readonly offsetsMs: number;
-  readonly writes: number;
-  readonly failed: number;
-  readonly attempts: number;
-  readonly serverErrors: number;
-  /** Answered requests of `from` in which only calls of this edge failed, and those that survived. */
-  readonly hit: number;
-  readonly survived: number;
-  /** Of successful calls, and of those that the caller gave up. */
-  readonly times: Sample;
-  readonly canceled: Sample;
-  /** Of calls to actors: how many keys they had, and the calls of the busiest one. */
-  readonly keys: number;
-  readonly hottest: number;
-}
+export type EdgeProfile = RowOf<typeof edge>;
 
 /** Requests of `from` that called both services, and those in which the calls overlapped. */
-export interface Overlap {
-  readonly from: string;
-  readonly one: string;
-  readonly other: string;
-  readonly both: number;
-  readonly overlapping: number;
-}
+export type Overlap = RowOf<typeof overlap>;
 
-export interface Profile {
-  /** It covers this much of the past, and the first request in it is this old. */
-  readonly spanMs: number;
-  readonly firstMs: number;
-  readonly services: readonly ServiceProfile[];
-  readonly edges: readonly EdgeProfile[];
-  readonly overlaps: readonly Overlap[];
-  /** Rows that did not fit into the answer. */
-  readonly dropped: number;
-  readonly roundTrips: readonly { readonly isSameZone: boolean; readonly ms: number }[];
-}
+export type Profile = RowOf<typeof readProfile>;
 
 /** The answer of GET /v1/mesh/profile. */
 export interface MeshProfile extends Unheard {
@@ -95,45 +44,55 @@ const VALUES_MAX = 1_000;
 
 const sample = { count, us: listOf(count, VALUES_MAX) };
 
-export const readProfile = row<Profile>({
+const service = row({
+  service: text,
+  requests: count,
+  /** Those that failed although none of their calls did. */
+  ownErrors: count,
+  /** The most that one instance had at a time. */
+  peak: count,
+  /** The time during which none of a request's known calls was running. */
+  ownTimes: listOf(row<LoadClass>({ ...sample, found: count }), ROWS_MAX),
+});
+
+const edge = row({
+  /** A service, or CLIENTS. */
+  from: text,
+  to: text,
+  /** The rule of a route that the calls matched, or "". */
+  rule: text,
+  /** The service that the route chose; otherwise `to`. */
+  backend: text,
+  calls: count,
+  /** Those whose trace shows the request for which they were made. */
+  joined: count,
+  /** The sum of the times from that request's start to theirs. */
+  offsetsMs: number,
+  writes: count,
+  failed: count,
+  attempts: count,
+  serverErrors: count,
+  /** Answered requests of `from` in which only calls of this edge failed, and those that survived. */
+  hit: count,
+  survived: count,
+  /** Of successful calls, and of those that the caller gave up. */
+  times: row<Sample>(sample),
+  canceled: row<Sample>(sample),
+  /** Of calls to actors: how many keys they had, and the calls of the busiest one. */
+  keys: or(count, 0),
+  hottest: or(count, 0),
+});
+
+const overlap = row({ from: text, one: text, other: text, both: count, overlapping: count });
+
+export const readProfile = row({
+  /** It covers this much of the past, and the first request in it is this old. */
   spanMs: number,
   firstMs: number,
-  services: listOf(
-    row<ServiceProfile>({
-      service: text,
-      requests: count,
-      ownErrors: count,
-      peak: count,
-      ownTimes: listOf(row<LoadClass>({ ...sample, found: count }), ROWS_MAX),
-    }),
-    ROWS_MAX,
-  ),
-  edges: listOf(
-    row<EdgeProfile>({
-      from: text,
-      to: text,
-      rule: text,
-      backend: text,
-      calls: count,
-      joined: count,
-      offsetsMs: number,
-      writes: count,
-      failed: count,
-      attempts: count,
-      serverErrors: count,
-      hit: count,
-      survived: count,
-      times: row<Sample>(sample),
-      canceled: row<Sample>(sample),
-      keys: or(count, 0),
-      hottest: or(count, 0),
-    }),
-    ROWS_MAX,
-  ),
-  overlaps: listOf(
-    row<Overlap>({ from: text, one: text, other: text, both: count, overlapping: count }),
-    ROWS_MAX,
-  ),
+  services: listOf(service, ROWS_MAX),
+  edges: listOf(edge, ROWS_MAX),
+  overlaps: listOf(overlap, ROWS_MAX),
+  /** Rows that did not fit into the answer. */
   dropped: or(count, 0),
   roundTrips: listOf(row({ isSameZone: (value) => value === true, ms: number }), ROWS_MAX),
 });
