@@ -5,7 +5,7 @@ import { isActorService } from "../core/names.ts";
 import type { PolicyDocument } from "../core/policy.ts";
 import type { ServiceKey } from "../core/types.ts";
 import { ACTOR_HTTP_PORT, type MeshView, type ServiceView } from "../core/view.ts";
-import { type Condition, dated } from "./documents/condition.ts";
+import { type Condition, conditionOf, dated, type Problem } from "./documents/condition.ts";
 import { GATEWAY_GROUP } from "./documents/kind-schema.ts";
 import { groupedBy, type PolicyIndex } from "./documents/policy-index.ts";
 import type { ParentRef } from "./documents/references.ts";
@@ -15,7 +15,7 @@ import { attach, isGatewayRef, parentOf } from "./gateways/attachment.ts";
 import { granted } from "./gateways/gateway-routing.ts";
 import { controllerOf, GATEWAY_CONTROLLER, type GatewayHosts } from "./gateways/gateway-status.ts";
 import { gatewayOf } from "./gateways/listener-sets.ts";
-import { listenersOf, type Problem } from "./gateways/listeners.ts";
+import { listenersOf } from "./gateways/listeners.ts";
 import { backendOf, type ResolveBackend } from "./routes/backends.ts";
 import { isRoute, parentService, ROUTE_KINDS, Route, referencesOf } from "./routes/route.ts";
 import { validateRoute } from "./routes/route-problem.ts";
@@ -95,7 +95,7 @@ function judgeParent(
     const isAccepted =
       validateRoute(route) ?? validateService(route, ref, service, documents, facts);
     const isAlone = isAccepted === undefined && facts.ports(service) === undefined;
-    const accepted = isAlone ? acceptedAlone(service) : verdict(isAccepted);
+    const accepted = isAlone ? acceptedAlone(service) : conditionOf("Accepted", isAccepted);
     const conditions = [accepted, resolved(route, inMesh, facts)];
     return { controllerName: MESH_CONTROLLER, conditions };
   }
@@ -105,20 +105,17 @@ function judgeParent(
     if (!isGatewayRef(ref)) return undefined;
     const name = `${ref.kind ?? "Gateway"} ${ref.namespace ?? namespace}/${ref.name}`;
     const message = `${parent === undefined ? name : `the Gateway of ${name}`} does not exist`;
-    const isAccepted = verdict({ reason: "NoMatchingParent", message });
+    const isAccepted = conditionOf("Accepted", { reason: "NoMatchingParent", message });
     const conditions = [isAccepted, resolved(route, granted(route, index), facts)];
     return { controllerName: GATEWAY_CONTROLLER, conditions };
   }
   const attached = attach(route, ref, listenersOf(gateway, index), index);
   const problem = validateRoute(route) ?? ("reason" in attached ? attached : undefined);
-  const conditions = [verdict(problem), resolved(route, granted(route, index), facts)];
+  const conditions = [
+    conditionOf("Accepted", problem),
+    resolved(route, granted(route, index), facts),
+  ];
   return { controllerName: controllerOf(gateway, index), conditions };
-}
-
-export function verdict(problem: Problem | undefined): Condition {
-  const type = "Accepted";
-  if (problem === undefined) return { type, status: "True", reason: type, message: "" };
-  return { type, status: "False", ...problem };
 }
 
 /** That is how a finished migration looks, but also a mistyped name. */
@@ -167,10 +164,8 @@ function resolved(
   resolve: ResolveBackend,
   facts: MeshFacts,
 ): Condition {
-  const type = "ResolvedRefs";
-  const refuse = (reason: string, message: string): Condition => {
-    return { type, status: "False", reason, message };
-  };
+  const refuse = (reason: string, message: string) =>
+    conditionOf("ResolvedRefs", { reason, message });
   for (const ref of rules.flatMap(referencesOf)) {
     const { kind = "Service", name, namespace = document.namespace } = ref;
     const backend = backendOf(ref, document.namespace);
@@ -194,5 +189,5 @@ function resolved(
     const message = `no agent offers ${backend.service}, and no Service declares it`;
     return refuse("BackendNotFound", message);
   }
-  return { type, status: "True", reason: type, message: "" };
+  return conditionOf("ResolvedRefs");
 }

@@ -5,12 +5,11 @@
 
 import type { PolicyDocument } from "../core/policy.ts";
 import type { MeshView } from "../core/view.ts";
-import { type Condition, dated, listed } from "./documents/condition.ts";
+import { type Condition, conditionOf, dated, listed, type Problem } from "./documents/condition.ts";
 import { OWN_GROUP } from "./documents/kind-schema.ts";
 import type { PolicyIndex } from "./documents/policy-index.ts";
 import { slipsOf } from "./documents/slips.ts";
-import type { Problem } from "./gateways/listeners.ts";
-import { type MeshFacts, verdict } from "./kind-status.ts";
+import type { MeshFacts } from "./kind-status.ts";
 import { ANNOUNCED_KINDS, isEnforceable, kindOf, reviewOf } from "./kinds.ts";
 import { instancesShutOut } from "./privacy/status.ts";
 import { idleSettings } from "./services/idle-settings.ts";
@@ -41,7 +40,7 @@ export function statusOf(
     added.push({ type, status: "False", reason, message: `${path.join(".")}: ${message}` });
   }
   if (conditions.length + ((parents ?? ancestors)?.length ?? 0) === 0) {
-    added.push(verdict(parents === undefined ? undefined : NO_PARENT));
+    added.push(conditionOf("Accepted", parents === undefined ? undefined : NO_PARENT));
   }
   added.push(...serviceWarnings(document, documents, (service) => facts.service?.(service)));
   added.push(...(facts.certificatesOf?.(document, documents) ?? []));

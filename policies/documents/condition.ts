@@ -9,6 +9,15 @@ export interface Condition {
   readonly message: string;
 }
 
+/** Why a condition does not hold. */
+export type Problem = Pick<Condition, "reason" | "message">;
+
+/** It holds unless there is a problem. */
+export function conditionOf(type: string, problem?: Problem): Condition {
+  if (problem === undefined) return { type, status: "True", reason: type, message: "" };
+  return { type, status: "False", ...problem };
+}
+
 /** Adds the generation of the evaluated object, and when it was accepted. */
 export function dated(condition: Condition, { generation, acceptedAt }: PolicyDocument) {
   const { type, status, reason, message } = condition;

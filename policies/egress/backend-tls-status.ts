@@ -5,7 +5,7 @@ import type { PolicyDocument } from "../../core/policy.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import type { InstanceView } from "../../core/view.ts";
 import { BACKEND_TLS_KIND } from "../documents/backend-tls.ts";
-import { type Condition, dated } from "../documents/condition.ts";
+import { conditionOf, dated, type Problem } from "../documents/condition.ts";
 import { compareAge, groupedBy, type PolicyIndex } from "../documents/policy-index.ts";
 import { parentOf } from "../gateways/attachment.ts";
 import { gatewaySecretOf, notReadable, readerIdsOf } from "../gateways/client-secret.ts";
@@ -16,7 +16,6 @@ import { backendsOf } from "../services/declarations.ts";
 import {
   authorityProblems,
   missingSection,
-  type TlsProblem,
   type TlsTarget,
   tlsTargetsOf,
   unreadablePart,
@@ -83,7 +82,7 @@ function keyProblemOf(
   gateway: PolicyDocument,
   instances: readonly InstanceView[],
   index: PolicyIndex,
-): TlsProblem | undefined {
+): Problem | undefined {
   const secret = gatewaySecretOf(gateway, index);
   if (secret === undefined || "reason" in secret) return undefined;
   const readers = readerIdsOf(secret);
@@ -96,7 +95,7 @@ function conflictOf(
   policy: PolicyDocument,
   target: TlsTarget,
   documents: readonly PolicyDocument[],
-): TlsProblem | undefined {
+): Problem | undefined {
   const [first] = rivalsAt(documents, rivalKey(policy, target)).toSorted(compareAge);
   if (first === undefined || first.name === policy.name) return undefined;
   const message = `${first.kind} ${first.namespace}/${first.name} is older and applies to ${first.namespace}/${target.name}`;
@@ -108,9 +107,4 @@ function gatewaysOf(route: PolicyDocument, index: PolicyIndex): readonly PolicyD
     const parent = parentOf(ref, route.namespace, index);
     return (parent && gatewayOf(parent, index)) ?? [];
   });
-}
-
-function conditionOf(type: string, problem: TlsProblem | undefined): Condition {
-  if (problem === undefined) return { type, status: "True", reason: type, message: "" };
-  return { type, status: "False", ...problem };
 }

@@ -18,6 +18,7 @@ import {
   type TlsValidation,
 } from "../documents/backend-tls.ts";
 import { authorityIn, configMapOf, isConfigMapRef } from "../documents/certificate-authority.ts";
+import type { Problem } from "../documents/condition.ts";
 import { fieldsAt, valueAt } from "../documents/fields.ts";
 import { compareAge, PolicyIndex } from "../documents/policy-index.ts";
 import { type ClientSecret, gatewaySecretOf, withClientSecret } from "../gateways/client-secret.ts";
@@ -26,11 +27,6 @@ export interface TlsTarget {
   readonly name: string;
   /** The name of a port of the Service; undefined for all ports. */
   readonly section: string | undefined;
-}
-
-export interface TlsProblem {
-  readonly reason: string;
-  readonly message: string;
 }
 
 interface DeclaredPort {
@@ -176,7 +172,7 @@ export function missingSection(
   { namespace }: PolicyDocument,
   { name, section }: TlsTarget,
   index: PolicyIndex,
-): TlsProblem | undefined {
+): Problem | undefined {
   const ports = portsOf(index.find("Service", namespace, name));
   if (section === undefined || ports.some((port) => port.name === section)) return undefined;
   const message = `no Service ${namespace}/${name} has a port named ${section}; declare it, or remove sectionName`;
@@ -184,7 +180,7 @@ export function missingSection(
 }
 
 /** What a later version has written, and this one cannot enforce. */
-export function unreadablePart({ object }: PolicyDocument): TlsProblem | undefined {
+export function unreadablePart({ object }: PolicyDocument): Problem | undefined {
   const [first] = problemsIn(BACKEND_TLS_POLICY, object["spec"], ["spec"]);
   return first && { reason: "Invalid", message: `${first.path.join(".")}: ${first.message}` };
 }
@@ -193,7 +189,7 @@ export function unreadablePart({ object }: PolicyDocument): TlsProblem | undefin
 export function authorityProblems(
   { namespace, object }: PolicyDocument,
   index: PolicyIndex,
-): readonly (TlsProblem | undefined)[] {
+): readonly (Problem | undefined)[] {
   const { caCertificateRefs } = valueAt(object, "spec.validation") as TlsValidation;
   return (caCertificateRefs ?? []).map((ref) => {
     if (!isConfigMapRef(ref))
@@ -226,7 +222,7 @@ function outcomeOf(policy: PolicyDocument, index: PolicyIndex): Outcome {
   };
 }
 
-function refusal({ namespace, name }: PolicyDocument, { message }: TlsProblem): GrapevineError {
+function refusal({ namespace, name }: PolicyDocument, { message }: Problem): GrapevineError {
   return new GrapevineError(
     "upstream_refused",
     `${BACKEND_TLS_KIND} ${namespace}/${name} is invalid: ${message}`,

@@ -1,15 +1,10 @@
 /** The status of XBackends: whether this mesh can use them as they are written. */
 import type { PolicyDocument } from "../../core/policy.ts";
 import { authorityIn, configMapOf, isConfigMapRef } from "../documents/certificate-authority.ts";
-import { type Condition, dated } from "../documents/condition.ts";
+import { conditionOf, dated, type Problem } from "../documents/condition.ts";
 import type { ExternalHostSpec } from "../documents/external-hosts.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
-import {
-  clientSecretOf,
-  notReadable,
-  readerIdsOf,
-  type SecretProblem,
-} from "../gateways/client-secret.ts";
+import { clientSecretOf, notReadable, readerIdsOf } from "../gateways/client-secret.ts";
 
 export function externalHostStatus(
   document: PolicyDocument,
@@ -19,19 +14,10 @@ export function externalHostStatus(
   const { tls } = document.object["spec"] as ExternalHostSpec;
   const refs = tls?.validation?.caCertificateRefs ?? [];
   const missing = refs.find((ref) => authorityIn(configMapOf(ref, namespace, index)) === undefined);
-  const problem = secretProblemOf(document, index);
-  const condition: Condition =
+  const problem =
     missing === undefined
-      ? {
-          type: "Accepted",
-          status: problem === undefined ? "True" : "False",
-          reason: "Accepted",
-          message: "",
-          ...problem,
-        }
+      ? secretProblemOf(document, index)
       : {
-          type: "Accepted",
-          status: "False",
           reason: "InvalidCACertificateRef",
           message: isConfigMapRef(missing)
             ? `ConfigMap ${namespace}/${missing.name} has no certificate in ca.crt`
@@ -42,14 +28,14 @@ export function externalHostStatus(
       {
         ancestorRef: { group, kind, name },
         controllerName: "grapevine.dev/mesh",
-        conditions: [dated(condition, document)],
+        conditions: [dated(conditionOf("Accepted", problem), document)],
       },
     ],
   };
 }
 
 /** Only some agents may be meant to reach the server, so it is enough that one can read the Secret. */
-function secretProblemOf(document: PolicyDocument, index: PolicyIndex): SecretProblem | undefined {
+function secretProblemOf(document: PolicyDocument, index: PolicyIndex): Problem | undefined {
   const ref = (document.object["spec"] as ExternalHostSpec).tls?.clientCertificateRef;
   const secret = ref && clientSecretOf(ref, document, index);
   if (!secret) return undefined;

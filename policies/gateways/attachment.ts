@@ -2,12 +2,13 @@
  * Determines which listeners of a Gateway accept a route, and for which hosts, or why none does.
  */
 import type { PolicyDocument } from "../../core/policy.ts";
+import type { Problem } from "../documents/condition.ts";
 import { GATEWAY_GROUP } from "../documents/kind-schema.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import type { ParentRef } from "../documents/references.ts";
 import type { Route } from "../routes/route.ts";
 import { ANY_HOST, commonHosts } from "./hostnames.ts";
-import type { Listener, Problem } from "./listeners.ts";
+import type { Listener } from "./listeners.ts";
 import { readNamespaceRule } from "./namespace-rules.ts";
 import { admits } from "./namespaces.ts";
 

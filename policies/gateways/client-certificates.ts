@@ -4,13 +4,13 @@ import type { Path } from "../../core/schema/problem.ts";
 import { problemsIn } from "../../core/schema/schema.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { authorityIn, isConfigMapRef } from "../documents/certificate-authority.ts";
+import type { Problem } from "../documents/condition.ts";
 import { fieldsAt, valueAt } from "../documents/fields.ts";
 import { GATEWAY_TLS } from "../documents/gateway-tls.ts";
 import { GATEWAY_GROUP } from "../documents/kind-schema.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import { PORT } from "../documents/references.ts";
 import { isGranted } from "./grants.ts";
-import type { Problem } from "./listeners.ts";
 
 interface AuthorityRef {
   readonly group?: string;

@@ -2,20 +2,16 @@
 import type { PolicyDocument } from "../../core/policy.ts";
 import type { ExternalTls } from "../../core/router/external-hosts.ts";
 import { problemsIn } from "../../core/schema/schema.ts";
+import type { Problem } from "../documents/condition.ts";
 import { valueAt } from "../documents/fields.ts";
 import { GATEWAY_BACKEND } from "../documents/gateway-tls.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import { groupOf, type ObjectRef } from "../documents/references.ts";
 import { isGranted } from "./grants.ts";
 
-export interface SecretProblem {
-  readonly reason: string;
-  readonly message: string;
-}
+export type ClientSecret = PolicyDocument | Problem;
 
-export type ClientSecret = PolicyDocument | SecretProblem;
-
-const invalid = (message: string): SecretProblem => ({
+const invalid = (message: string): Problem => ({
   reason: "InvalidClientCertificateRef",
   message,
 });
@@ -64,7 +60,7 @@ export function withClientSecret(tls: ExternalTls, secret: PolicyDocument): Exte
 }
 
 /** `who`: the agents for which the Secret is not encrypted. */
-export function notReadable({ namespace, name }: PolicyDocument, who: string): SecretProblem {
+export function notReadable({ namespace, name }: PolicyDocument, who: string): Problem {
   const secret = `${namespace}/${name}`;
   const remedy = `permit that with ca issue --gateways ${secret}, and apply the Secret again`;
   return { reason: "NotReadable", message: `${who} cannot read Secret ${secret}; ${remedy}` };

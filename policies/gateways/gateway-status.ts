@@ -1,6 +1,6 @@
 /** The status of Gateways, their ListenerSets and GatewayClasses, in the form of Gateway API. */
 import type { PolicyDocument } from "../../core/policy.ts";
-import { type Condition, dated } from "../documents/condition.ts";
+import { type Condition, conditionOf, dated, type Problem } from "../documents/condition.ts";
 import type { GatewaySpec } from "../documents/gateways.ts";
 import { GATEWAY_GROUP } from "../documents/kind-schema.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
@@ -15,7 +15,6 @@ import {
   isListening,
   type Listener,
   listenersOf,
-  type Problem,
   validateGateway,
 } from "./listeners.ts";
 
@@ -54,7 +53,7 @@ export function gatewayClassStatus(document: PolicyDocument) {
   const message = "parametersRef is not supported";
   const problem =
     parametersRef === undefined ? undefined : { reason: "InvalidParameters", message };
-  return { conditions: [dated(verdict("Accepted", problem), document)] };
+  return { conditions: [dated(conditionOf("Accepted", problem), document)] };
 }
 
 const LISTENERS_NOT_VALID: Problem = {
@@ -76,7 +75,10 @@ export function gatewayStatus(
   const listeners = all.filter(({ owner }) => owner === document);
   const isAnyOpen = listeners.some(isListening);
   const unserved = validateHosts(document, hosts);
-  const acceptance = verdict("Accepted", problem ?? (isAnyOpen ? undefined : LISTENERS_NOT_VALID));
+  const acceptance = conditionOf(
+    "Accepted",
+    problem ?? (isAnyOpen ? undefined : LISTENERS_NOT_VALID),
+  );
   const areAllOpen = listeners.every(isListening);
   const secret = gatewaySecretOf(document, index);
   const isBound = addresses.length > 0 && isAnyOpen;
@@ -84,10 +86,13 @@ export function gatewayStatus(
     addresses: isBound ? boundAddresses(addressesOf(document).length, wanted, addresses) : [],
     conditions: [
       areAllOpen || problem !== undefined ? acceptance : { ...acceptance, ...LISTENERS_NOT_VALID },
-      verdict("Programmed", isAnyOpen ? unserved : { ...LISTENERS_NOT_VALID, reason: "Invalid" }),
+      conditionOf(
+        "Programmed",
+        isAnyOpen ? unserved : { ...LISTENERS_NOT_VALID, reason: "Invalid" },
+      ),
       ...(secret === undefined
         ? []
-        : [verdict("ResolvedRefs", "reason" in secret ? secret : undefined)]),
+        : [conditionOf("ResolvedRefs", "reason" in secret ? secret : undefined)]),
       ...(hasOptionalChecks(document) ? [SERVES_ANYBODY] : []),
     ].map((condition) => dated(condition, document)),
     listeners: listeners.map((each) => listenerStatus(each, all, documents, index, unserved)),
@@ -110,9 +115,10 @@ export function listenerSetStatus(
   const invalid = problem ?? (listeners.some(isListening) ? undefined : LISTENERS_NOT_VALID);
   const unserved = gateway && validateHosts(gateway, hostsOf(gateway));
   return {
-    conditions: [verdict("Accepted", invalid), verdict("Programmed", invalid ?? unserved)].map(
-      (condition) => dated(condition, document),
-    ),
+    conditions: [
+      conditionOf("Accepted", invalid),
+      conditionOf("Programmed", invalid ?? unserved),
+    ].map((condition) => dated(condition, document)),
     listeners: listeners.map((each) => listenerStatus(each, all, documents, index, unserved)),
   };
 }
@@ -166,10 +172,10 @@ function listenerStatus(
     supportedKinds: kinds.map((kind) => ({ group: GATEWAY_GROUP, kind })),
     attachedRoutes: attachedRoutes(listener, listeners, documents, index),
     conditions: [
-      verdict("Accepted", protocolFault ?? conflict),
+      conditionOf("Accepted", protocolFault ?? conflict),
       conflicted(conflict),
-      verdict("ResolvedRefs", referenceFault),
-      verdict("Programmed", isListening(listener) ? unserved : closed),
+      conditionOf("ResolvedRefs", referenceFault),
+      conditionOf("Programmed", isListening(listener) ? unserved : closed),
     ].map((each) => dated(each, owner)),
   };
 }
@@ -178,11 +184,6 @@ function conflicted(conflict: Problem | undefined): Condition {
   const type = "Conflicted";
   if (conflict !== undefined) return { type, status: "True", ...conflict };
   return { type, status: "False", reason: "NoConflicts", message: "" };
-}
-
-function verdict(type: string, problem: Problem | undefined): Condition {
-  if (problem === undefined) return { type, status: "True", reason: type, message: "" };
-  return { type, status: "False", ...problem };
 }
 
 /** Counts accepted routes, even if the listener itself is not accepted. */

@@ -3,6 +3,7 @@
  * both rejected, because it is unclear which one was intended.
  */
 import type { PolicyDocument } from "../../core/policy.ts";
+import type { Problem } from "../documents/condition.ts";
 import { valueAt } from "../documents/fields.ts";
 import type { GatewaySpec, ListenerSpec } from "../documents/gateways.ts";
 import { GATEWAY_GROUP } from "../documents/kind-schema.ts";
@@ -21,11 +22,6 @@ import { listenerSetsOf } from "./listener-sets.ts";
 interface KindRef {
   readonly group?: string;
   readonly kind: string;
-}
-
-export interface Problem {
-  readonly reason: string;
-  readonly message: string;
 }
 
 export interface Listener {

@@ -1,15 +1,10 @@
 /** Whether Gateways can use a Secret. */
 import type { PolicyDocument } from "../../core/policy.ts";
-import { dated } from "../documents/condition.ts";
-import type { Problem } from "./listeners.ts";
-
-const ACCEPTED = { reason: "Accepted", message: "" };
+import { conditionOf, dated, type Problem } from "../documents/condition.ts";
 
 /** `excluded`: gateway agents that may read the Secret, but for which it is not encrypted. */
 export function secretStatus(secret: PolicyDocument, excluded: readonly string[]) {
-  const { reason, message } = validateSecret(secret, excluded) ?? ACCEPTED;
-  const status = reason === ACCEPTED.reason ? "True" : "False";
-  return { conditions: [dated({ type: "Accepted", status, reason, message }, secret)] };
+  return { conditions: [dated(conditionOf("Accepted", validateSecret(secret, excluded)), secret)] };
 }
 
 function validateSecret(

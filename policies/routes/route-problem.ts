@@ -1,12 +1,9 @@
 /** Returns why a route is not accepted, regardless of its parent. */
+
+import type { Problem } from "../documents/condition.ts";
 import { problemsOfRoute } from "../documents/routes.ts";
 import { SUPPORTED } from "./filters.ts";
 import type { Route } from "./route.ts";
-
-interface Problem {
-  readonly reason: string;
-  readonly message: string;
-}
 
 const problems = new WeakMap<object, Problem | undefined>();
 

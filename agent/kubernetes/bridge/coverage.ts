@@ -1,7 +1,7 @@
 /** Where no agent enforces what the bridges have signed. */
 
 import { listNames } from "../../../observe/format.ts";
-import type { Condition } from "../../../policies/documents/condition.ts";
+import { type Condition, conditionOf } from "../../../policies/documents/condition.ts";
 import type { KubernetesApi } from "../../../transport/kubernetes/api.ts";
 import { hasNetwork, type KubernetesObject, type Pod } from "../objects.ts";
 import type { ClusterObject } from "./cluster-objects.ts";
@@ -47,9 +47,7 @@ export async function findCoverage(
 
 /** What to add to the status of an object that the mesh holds. */
 export function conditionsOf({ kind, metadata }: ClusterObject, coverage: Coverage): Condition[] {
-  const failed = (type: string, message: string): Condition => {
-    return { type, status: "False", reason: REASON, message };
-  };
+  const failed = (type: string, message: string) => conditionOf(type, { reason: REASON, message });
   if (coverage === "none") {
     const message =
       "no agent runs in this cluster to enforce it; see the DaemonSet grapevine-agent";

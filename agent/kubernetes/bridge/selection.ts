@@ -2,13 +2,13 @@
 import type { PolicyObject } from "../../../core/policy.ts";
 import { describeProblem, pathText } from "../../../core/schema/problem.ts";
 import { isRecord } from "../../../core/trust/fields.ts";
+import type { Problem } from "../../../policies/documents/condition.ts";
 import { READ_KEYS } from "../../../policies/documents/core-kinds.ts";
 import { endOf, FAULT_KIND } from "../../../policies/documents/injected-faults.ts";
 import { OWN_GROUP } from "../../../policies/documents/kind-schema.ts";
 import type { ParentRef } from "../../../policies/documents/references.ts";
 import { isGatewayRef } from "../../../policies/gateways/attachment.ts";
 import { GATEWAY_CONTROLLER } from "../../../policies/gateways/gateway-status.ts";
-import type { Problem } from "../../../policies/gateways/listeners.ts";
 import { API_VERSIONS } from "../../../policies/kinds.ts";
 import { parentService, ROUTE_KINDS } from "../../../policies/routes/route.ts";
 import { checkObject } from "../../policies/policy-file.ts";

@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { PolicyDocument } from "../../../core/policy.ts";
 import { formatUtc } from "../../../core/trust/utc.ts";
 import { BACKEND_TLS_KIND } from "../../../policies/documents/backend-tls.ts";
-import type { Condition } from "../../../policies/documents/condition.ts";
+import { type Condition, conditionOf } from "../../../policies/documents/condition.ts";
 import { EXTERNAL_HOST_KIND } from "../../../policies/documents/external-hosts.ts";
 import { GATEWAY_GROUP, OWN_GROUP } from "../../../policies/documents/kind-schema.ts";
 import type { ParentRef } from "../../../policies/documents/references.ts";
@@ -26,7 +26,6 @@ const WRITES_AT_ONCE = 8;
 /** Gateway API's definitions refuse more. */
 const CONDITIONS_MAX = 8;
 const MESSAGE_CHARS_MAX = 4_096;
-const ACCEPTED: Condition = { type: "Accepted", status: "True", reason: "Accepted", message: "" };
 
 interface Dated extends Condition {
   readonly lastTransitionTime?: string;
@@ -76,17 +75,10 @@ export function statusPatchOf(
   const { source, refusal, notes = [] } = outcome;
   const { kind, status: former = {}, metadata } = source;
   const general: Condition[] = [
-    ...(refusal ? [{ type: "Accepted", status: "False" as const, ...refusal }] : []),
+    ...(refusal ? [conditionOf("Accepted", refusal)] : []),
     ...gaps,
     ...(mesh?.conditions ?? []).filter((condition) => holdsInCluster(condition, source)),
-    ...notes.map(
-      (message): Condition => ({
-        type: "Effective",
-        status: "False",
-        reason: "CheckReference",
-        message,
-      }),
-    ),
+    ...notes.map((message) => conditionOf("Effective", { reason: "CheckReference", message })),
   ];
   const stamp = (entry: Entry, before: Entry | undefined, more: readonly Condition[] = []) => {
     const conditions = merged([...(entry.conditions ?? []), ...more]).map((condition) => {
@@ -117,13 +109,13 @@ export function statusPatchOf(
   if (isOwnKind(kind)) {
     const ancestors = stampAll("ancestors", "ancestorRef", entriesOf(mesh, "ancestors"));
     const ofTargets = ancestors.flatMap(({ conditions }) => conditions);
-    patch = stamp({ ancestors }, former, [ACCEPTED, ...general, ...ofTargets]);
+    patch = stamp({ ancestors }, former, [conditionOf("Accepted"), ...general, ...ofTargets]);
   } else if (kind === "GatewayClass") patch = stamp({}, former, general);
   else {
     const listeners = stampAll("listeners", "name", entriesOf(mesh, "listeners"));
     const { addresses = [], attachedListenerSets = 0 } = mesh ?? ({} as Entry);
     const rest = kind === "Gateway" ? { addresses, attachedListenerSets } : {};
-    const idle = refusal ? [{ type: "Programmed", status: "False" as const, ...refusal }] : [];
+    const idle = refusal ? [conditionOf("Programmed", refusal)] : [];
     patch = stamp({ ...rest, listeners }, former, [...general, ...idle]);
   }
   const isKept = ([field, value]: [string, unknown]) => isDeepStrictEqual(value, former[field]);
