@@ -28,6 +28,7 @@ import type { ControlLoopListener } from "../membership/control-loop.ts";
 import type { MembershipConfig } from "../membership/detector/config.ts";
 import type { Registry } from "../membership/detector/registry.ts";
 import type { DirectoryConfig } from "../membership/directory/directory.ts";
+import type { OwnerDocument } from "../membership/directory/document.ts";
 import type { OwnerCheck } from "../membership/directory/document-codec.ts";
 import type { StatementReader } from "../membership/directory/statement-reader.ts";
 import type { RevocationExchange } from "../membership/revocations/exchange.ts";
@@ -90,16 +91,11 @@ export interface ActorSeams {
   readonly reference: (definition: AnyActorDefinition, key: string) => unknown;
 }
 
-export interface NodeSettings {
+export interface NodeSettings
+  extends Pick<OwnerDocument, "nonce" | "certificate" | "name" | "zone" | "region" | "labels"> {
   readonly self: NodeId;
   /** Greater than in any earlier start; persisted. */
   readonly epoch: number;
-  readonly nonce: number;
-  readonly certificate: Uint8Array;
-  readonly name: string;
-  readonly zone: string;
-  readonly region: string;
-  readonly labels: Readonly<Record<string, string>>;
   /** The version of Grapevine. */
   readonly version: string;
   /** HOST:PORT at which other members reach the control plane and the link port at first. */

@@ -20,6 +20,7 @@ import type {
   Verdict,
 } from "../../observe/contract.ts";
 import type { MeshProfile } from "../../observe/profile/contract.ts";
+import type { Condition } from "../../policies/documents/condition.ts";
 import type { RequirementResult } from "../../policies/requirements/check.ts";
 import type { Report } from "../audit/report.ts";
 import type { Verification } from "../audit/verify.ts";
@@ -165,12 +166,7 @@ export interface PolicyChanges {
 }
 
 export interface WithConditions {
-  readonly conditions?: readonly {
-    readonly type: string;
-    readonly status: string;
-    readonly reason: string;
-    readonly message?: string;
-  }[];
+  readonly conditions?: readonly (Omit<Condition, "message"> & Partial<Condition>)[];
 }
 
 export interface PolicyShape extends PolicyObject {

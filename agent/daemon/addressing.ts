@@ -22,7 +22,7 @@ import {
   parseHostPort,
 } from "../../transport/addresses.ts";
 import { SystemClock } from "../../transport/clock.ts";
-import type { RunningControlTransport } from "../../transport/control/contract.ts";
+import type { RunningControlTransport } from "../../transport/control/control-transport.ts";
 import { lookupHost } from "../../transport/dns/host-lookup.ts";
 import { systemRandom } from "../../transport/entropy.ts";
 import type { AgentConfig } from "../config/config.ts";

@@ -13,8 +13,11 @@ import {
   reachableHost,
 } from "../../transport/addresses.ts";
 import { SystemClock } from "../../transport/clock.ts";
-import type { ControlEvent, RunningControlTransport } from "../../transport/control/contract.ts";
-import { createControlTransport } from "../../transport/control/control-transport.ts";
+import type { ControlEvent } from "../../transport/control/contract.ts";
+import {
+  createControlTransport,
+  type RunningControlTransport,
+} from "../../transport/control/control-transport.ts";
 import type { RunningLinkTransport } from "../../transport/link/link-transport.ts";
 import { openDataLoop } from "../../transport/loop/data-loop.ts";
 import type { AgentConfig } from "../config/config.ts";

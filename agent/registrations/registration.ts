@@ -1,8 +1,4 @@
-/**
- * The normalized form of a registration, with defaults and the target of each port. The API, the
- * YAML configuration and the database all produce it.
- */
-import type { ServiceProtocol } from "../../core/types.ts";
+import type { InstanceEntry } from "../../membership/directory/document.ts";
 
 /** The address at which the agent reaches a port of a local instance. */
 export type LocalTarget =
@@ -47,18 +43,14 @@ export type CheckSpec = CheckRequest & {
 
 export type CheckType = CheckSpec["type"];
 
-export interface Registration {
-  readonly namespace: string;
-  readonly name: string;
+export interface Registration
+  extends Pick<InstanceEntry, "namespace" | "name" | "protocol" | "version" | "tags"> {
   /** Undefined: the agent chooses `<agent>-<port>`. */
   readonly id: string | undefined;
-  readonly protocol: ServiceProtocol;
   /** At least one; service ports are distinct. */
   readonly ports: readonly RegisteredPort[];
-  readonly version: string;
   /** Relative share of the traffic; 0 receives no new requests. */
   readonly weight: number;
-  readonly tags: Readonly<Record<string, string>>;
   readonly check: CheckSpec | undefined;
   /**
    * If set, the registration expires unless renewed within this time, and is not stored on disk.

@@ -6,8 +6,10 @@ import { CLUSTER_DEFAULT } from "../../agent/config/config.ts";
 import type { ControlListener } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
 import { decodeMemberPacket, encodeMemberPacket } from "../../membership/detector/packets.ts";
-import type { RunningControlTransport } from "../../transport/control/contract.ts";
-import { createControlTransport } from "../../transport/control/control-transport.ts";
+import {
+  createControlTransport,
+  type RunningControlTransport,
+} from "../../transport/control/control-transport.ts";
 import { developmentIdentity } from "../../transport/identity/node-identity.ts";
 
 /** The first byte of a packet for the failure detector. */

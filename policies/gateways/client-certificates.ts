@@ -9,15 +9,8 @@ import { fieldsAt, valueAt } from "../documents/fields.ts";
 import { GATEWAY_TLS } from "../documents/gateway-tls.ts";
 import { GATEWAY_GROUP } from "../documents/kind-schema.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
-import { PORT } from "../documents/references.ts";
+import { type ObjectRef, PORT } from "../documents/references.ts";
 import { isGranted } from "./grants.ts";
-
-interface AuthorityRef {
-  readonly group?: string;
-  readonly kind?: string;
-  readonly namespace?: string;
-  readonly name: string;
-}
 
 /** How client certificates are validated. */
 export interface ClientCheck {
@@ -97,12 +90,12 @@ export function isSameCheck(one: ClientCheck, other: ClientCheck): boolean {
   return one.isOptional === other.isOptional && text(one) === text(other);
 }
 
-function isReadable(ref: unknown): ref is AuthorityRef {
+function isReadable(ref: unknown): ref is ObjectRef {
   return isRecord(ref) && Object.values(ref).every((field) => typeof field === "string");
 }
 
 function authorityOf(
-  ref: AuthorityRef,
+  ref: ObjectRef,
   gateway: PolicyDocument,
   index: PolicyIndex,
 ): string | Problem {

@@ -1,19 +1,15 @@
 /** Checks references to other namespaces, which need a ReferenceGrant there. */
+
+import type { PolicyKey } from "../../core/policy.ts";
 import type { GrantSpec } from "../documents/gateways.ts";
 import type { PolicyIndex } from "../documents/policy-index.ts";
 import { groupOf } from "../documents/references.ts";
 
-export interface Referrer {
-  readonly group: string;
-  readonly kind: string;
-  readonly namespace: string;
-}
-
-export interface Referent extends Referrer {
-  readonly name: string;
-}
-
-export function isGranted(index: PolicyIndex, from: Referrer, to: Referent): boolean {
+export function isGranted(
+  index: PolicyIndex,
+  from: Omit<PolicyKey, "name">,
+  to: PolicyKey,
+): boolean {
   if (from.namespace === to.namespace) return true;
   for (const { namespace, object } of index.all("ReferenceGrant")) {
     if (namespace !== to.namespace) continue;

@@ -1,12 +1,9 @@
 /** What the control transport is given, and what it offers beyond the seam ControlTransport. */
 import type { LookupFunction } from "node:net";
-import type { CloseReason, ControlListener, ControlTransport } from "../../core/seams.ts";
+import type { CloseReason } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { NodeIdentity } from "../identity/node-identity.ts";
 import type { PeerCheck } from "../identity/peer-check.ts";
-import type { WantedDial } from "./dial-backs.ts";
-import type { Answerer } from "./exchange.ts";
-import type { SocketEnds } from "./handshakes.ts";
 
 export type ControlEvent =
   /** An inbound connection failed: garbage, another trust domain, or a refusal. */
@@ -53,32 +50,4 @@ export interface ControlSnapshot {
   }[];
   /** Known subscribers by topic. */
   readonly subscribers: Readonly<Record<string, number>>;
-}
-
-export interface RunningControlTransport extends ControlTransport {
-  /** HOST:PORT of the listener, with the actual port. */
-  readonly address: string;
-  /** HOST:PORT for other members, as far as it is known before the first connection. */
-  readonly advertised: string;
-  /** This host's addresses beyond loopback, the most likely first. */
-  hosts(): readonly string[];
-  /** The connected peers, with the hosts at both ends of the connection in use. */
-  localEnds(): readonly (SocketEnds & { readonly peer: NodeId })[];
-  /** Asks a peer to dial this agent. Resolves with each failure or "", or with undefined for no answer. */
-  askToDial(peer: NodeId, dials: readonly WantedDial[]): Promise<readonly string[] | undefined>;
-  /** Uses a renewed certificate in new handshakes, and sends it to connected peers. */
-  renewCertificate(certificate: Uint8Array): void;
-  /** Puts another listener in front of the one that `start` will be given. */
-  intercept(wrap: (listener: ControlListener) => ControlListener): void;
-  /** Reads nothing from the present connections of a peer for this time, unless they are paused already. */
-  pause(peer: NodeId, forMs: number): void;
-  /** Sets who answers hosts without a certificate; until then, their questions wait. */
-  answerWith(answerer: Answerer): void;
-  /** Checks the certificates of all connections again, after roots or revocations have changed. */
-  recheck(): void;
-  snapshot(): ControlSnapshot;
-  /** Tests a handshake without notifying the listener; returns the failure, if any. */
-  tryHandshake(address: string): Promise<CloseReason | undefined>;
-  /** Disconnects from all peers gracefully and stops listening, without notifying the listener. */
-  stop(): Promise<void>;
 }

@@ -8,7 +8,7 @@ import type { Connection, Stream } from "@libp2p/interface";
 import { assert } from "../../core/assert.ts";
 import { GrapevineError, messageOf } from "../../core/errors.ts";
 import { CONTROL_PACKET_BYTES_MAX } from "../../core/limits.ts";
-import type { CloseReason, ControlListener } from "../../core/seams.ts";
+import type { CloseReason, ControlListener, ControlTransport } from "../../core/seams.ts";
 import type { NodeId } from "../../core/types.ts";
 import {
   formatHostPort,
@@ -21,11 +21,7 @@ import { noiseCrypto } from "../crypto/noise-crypto.ts";
 import { HostAddresses } from "../host-addresses.ts";
 import { REFUSED_CERTIFICATES_MAX } from "../identity/peer-check.ts";
 import { type ChannelListener, ControlChannel } from "./channel.ts";
-import type {
-  ControlSnapshot,
-  ControlTransportOptions,
-  RunningControlTransport,
-} from "./contract.ts";
+import type { ControlSnapshot, ControlTransportOptions } from "./contract.ts";
 import { DialBacks, type WantedDial } from "./dial-backs.ts";
 import { Dials } from "./dials.ts";
 import { type Answerer, exchangeServer } from "./exchange.ts";
@@ -47,13 +43,15 @@ const ABANDONED_MS = 1_000;
 export async function createControlTransport(
   options: ControlTransportOptions,
 ): Promise<RunningControlTransport> {
-  const transport = new Libp2pControlTransport(options);
+  const transport = new RunningControlTransport(options);
   await transport.listen();
   return transport;
 }
 
-class Libp2pControlTransport implements RunningControlTransport, ChannelListener {
+export class RunningControlTransport implements ControlTransport, ChannelListener {
+  /** HOST:PORT of the listener, with the actual port. */
   address = "";
+  /** HOST:PORT for other members, as far as it is known before the first connection. */
   advertised = "";
   readonly #options: ControlTransportOptions;
   readonly #events = new ListenerQueue();
@@ -140,6 +138,7 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
     this.#started.resolve();
   }
 
+  /** Puts another listener in front of the one that `start` will be given. */
   intercept(wrap: (listener: ControlListener) => ControlListener): void {
     this.#wrap = wrap;
   }
@@ -181,11 +180,13 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
     });
   }
 
+  /** Uses a renewed certificate in new handshakes, and sends it to connected peers. */
   renewCertificate(certificate: Uint8Array): void {
     this.#certificate = certificate;
     for (const channel of this.#peers.all()) channel.sendCertificate(certificate);
   }
 
+  /** Reads nothing from the present connections of a peer for this time, unless they are paused already. */
   pause(peer: NodeId, forMs: number): void {
     for (const { connection } of this.#peers.of(peer)) {
       const socket = this.#handshakes.socketOf(connection);
@@ -195,25 +196,30 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
     }
   }
 
+  /** Sets who answers hosts without a certificate; until then, their questions wait. */
   answerWith(answerer: Answerer): void {
     this.#answerer.resolve(answerer);
   }
 
+  /** Checks the certificates of all connections again, after roots or revocations have changed. */
   recheck(): void {
     this.#events.during(() => {
       for (const channel of this.#peers.all()) this.#judgeAgain(channel);
     });
   }
 
+  /** Tests a handshake without notifying the listener; returns the failure, if any. */
   async tryHandshake(address: string): Promise<CloseReason | undefined> {
     this.#started.resolve();
     return await this.#dials.reach(address, undefined, (connection) => connection.close());
   }
 
+  /** This host's addresses beyond loopback, the most likely first. */
   hosts(): readonly string[] {
     return this.#hosts.list();
   }
 
+  /** The connected peers, with the hosts at both ends of the connection in use. */
   localEnds() {
     return this.#peers.peers().map((peer) => {
       const { ends } = this.#peers.lastHeard(peer) as ControlChannel;
@@ -221,6 +227,7 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
     });
   }
 
+  /** Asks a peer to dial this agent. Resolves with each failure or "", or with undefined for no answer. */
   async askToDial(peer: NodeId, dials: readonly WantedDial[]) {
     const channel = this.#peers.lastHeard(peer);
     return channel === undefined ? undefined : await this.#dialBacks.ask(channel, dials);
@@ -245,6 +252,7 @@ class Libp2pControlTransport implements RunningControlTransport, ChannelListener
     };
   }
 
+  /** Disconnects from all peers gracefully and stops listening, without notifying the listener. */
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;

@@ -5,12 +5,11 @@ import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import type { CloseReason, ControlListener } from "../../../core/seams.ts";
 import { checkCertificate, issueCertificate } from "../../../core/trust/certificate.ts";
 import type { NodeId, WallMillis } from "../../../core/types.ts";
-import type {
-  ControlEvent,
-  ControlTransportOptions,
-  RunningControlTransport,
-} from "../../../transport/control/contract.ts";
-import { createControlTransport } from "../../../transport/control/control-transport.ts";
+import type { ControlEvent, ControlTransportOptions } from "../../../transport/control/contract.ts";
+import {
+  createControlTransport,
+  type RunningControlTransport,
+} from "../../../transport/control/control-transport.ts";
 import type { NodeIdentity } from "../../../transport/identity/node-identity.ts";
 import { KeySigner, KeyVerifier, newSeed } from "../../../transport/identity/signing.ts";
 import { until } from "../../support/polling.ts";
