@@ -7,16 +7,7 @@ import { readSingleYaml } from "../agent/config/yaml.ts";
 import { GrapevineError } from "../core/errors.ts";
 import { isRecord } from "../core/trust/fields.ts";
 
-export interface FoundFiles {
-  /** Relative to the folder where the given path is; each file once. */
-  readonly files: readonly string[];
-  /** Subdirectories that only a recursive search would read. */
-  readonly unread: readonly string[];
-  /** Files of directories that may hold policies, in a format that is not read. */
-  readonly foreign: readonly string[];
-  /** About the text of kustomizations. */
-  readonly warnings: readonly string[];
-}
+export type FoundFiles = Pick<Search, "files" | "unread" | "foreign" | "warnings">;
 
 const POLICY_FILE = /\.(?:ya?ml|json|jsonl|ndjson)$/i;
 /** Consul's files, and templates that were not rendered. */
@@ -43,10 +34,14 @@ export function findPolicyFiles(
   return search;
 }
 
-class Search implements FoundFiles {
+class Search {
+  /** Relative to the folder where the given path is; each file once. */
   readonly files: string[] = [];
+  /** Subdirectories that only a recursive search would read. */
   readonly unread: string[] = [];
+  /** Files of directories that may hold policies, in a format that is not read. */
   readonly foreign: string[] = [];
+  /** About the text of kustomizations. */
   readonly warnings: string[] = [];
   /** How often a file or something already seen was reached. */
   visits = 0;

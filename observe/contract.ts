@@ -340,23 +340,18 @@ export interface RequestList extends Unheard {
   readonly observed: readonly string[];
 }
 
-export interface RequestRow {
-  readonly id: string;
+export interface RequestRow
+  extends Pick<DecisionRecord, "id" | "method" | "path" | "status" | "grpcStatus" | "durationMs"> {
   readonly trace: string;
   readonly at: number;
   /** The agent at which it entered the mesh. */
   readonly agent: string;
   readonly from: string;
   readonly service: string;
-  readonly method: string;
-  readonly path: string;
-  readonly status: number;
-  readonly grpcStatus: number | null;
   /** In the eyes of its caller. */
   readonly failed: boolean;
   readonly error: string | null;
   readonly attempts: number;
-  readonly durationMs: number;
   /** Where it went wrong, and how: "cart-ams-1 500"; null if it did not. */
   readonly cause: string | null;
 }

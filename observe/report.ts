@@ -100,11 +100,7 @@ export interface Condition {
   /** Absent from reports of earlier releases. */
   readonly failedChecks?: readonly FailedCheck[];
   /** Actors that are active here. */
-  readonly activations: readonly {
-    readonly service: string;
-    readonly instance: string;
-    readonly count: number;
-  }[];
+  readonly activations: readonly RowOf<typeof activations>[];
 }
 
 export interface AgentReport extends Condition {

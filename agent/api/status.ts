@@ -1,7 +1,7 @@
 /** The answer of GET /v1/status. */
 
 import type { KubernetesNames } from "../../core/dns/kubernetes-names.ts";
-import type { NodeId } from "../../core/types.ts";
+import type { MemberView } from "../../core/view.ts";
 import type { UnreachedAddress } from "../../observe/report.ts";
 import type { Standings } from "../../observe/standing.ts";
 import type { DataLoop } from "../../transport/loop/data-loop.ts";
@@ -9,18 +9,14 @@ import type { TrustStatus } from "../identity/administration.ts";
 import type { OutOfService } from "../registrations/maintenance.ts";
 import type { ThreadsStatus } from "../threads/data-plane.ts";
 
-export interface NodeStatus {
+export interface NodeStatus
+  extends Pick<MemberView, "id" | "name" | "zone" | "region" | "version"> {
   readonly pid: number;
-  readonly name: string;
-  readonly id: NodeId;
-  readonly version: string;
   readonly uptimeMs: number;
   readonly ready: boolean;
   /** Why it is not ready. */
   readonly reasons: readonly string[];
   readonly draining: boolean;
-  readonly zone: string;
-  readonly region: string;
   /** ISO 8601. */
   readonly certificateExpiresAt: string;
   readonly maintenance: readonly OutOfService[];

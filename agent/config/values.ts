@@ -11,6 +11,10 @@ import { formatHostPort, type HostPort, parseHostPort } from "../../transport/ad
 
 export class InvalidValue extends Error {}
 
+function expected(what: string, text: string): InvalidValue {
+  return new InvalidValue(`expects ${what}, not "${text}"`);
+}
+
 const UNIT_MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 type Unit = keyof typeof UNIT_MS;
 /** Ten years: longer than any sensible setting, and a safe integer in milliseconds. */
@@ -24,7 +28,7 @@ export const PAIR_VALUE_LENGTH_MAX = 256;
 /** "250ms", "15s", "1h", "1m30s", "90d": whole milliseconds. */
 export function readDuration(text: string): number {
   if (text.length > 64 || !DURATION.test(text)) {
-    throw new InvalidValue(`expects a duration such as 250ms, 15s or 1h, not "${text}"`);
+    throw expected("a duration such as 250ms, 15s or 1h", text);
   }
   let total = 0;
   for (const [, amount, unit] of text.matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h|d)/g)) {
@@ -72,7 +76,7 @@ export function readHostPortOrOff(text: string): HostPort | undefined {
   try {
     return readHostPort(text);
   } catch {
-    throw new InvalidValue(`expects HOST:PORT such as 127.0.0.1:15001, or off, not "${text}"`);
+    throw expected("HOST:PORT such as 127.0.0.1:15001, or off", text);
   }
 }
 
@@ -94,8 +98,9 @@ export function readAddressBlockOrOff(text: string): AddressBlock | undefined {
   const block = parseAddressBlock(text);
   const [first = ""] = text.split("/");
   if (block === undefined || !first.startsWith("127.")) {
-    throw new InvalidValue(
-      `expects a network of 8 to 24 bits inside 127.0.0.0/8, such as 127.77.0.0/16, or off, not "${text}"`,
+    throw expected(
+      "a network of 8 to 24 bits inside 127.0.0.0/8, such as 127.77.0.0/16, or off",
+      text,
     );
   }
   if (isInBlock(block, "127.0.0.1")) {
@@ -112,17 +117,16 @@ export function readNameserverOrOff(text: string): HostPort | undefined {
   if (isIP(text) !== 0) return { host: text, port: 53 };
   const address = parseHostPort(text);
   if (address !== undefined && isIP(address.host) !== 0 && address.port !== 0) return address;
-  throw new InvalidValue(
-    `expects the address of a DNS server such as 10.0.0.2 or 10.0.0.2:5353, or off, not "${text}"`,
-  );
+  throw expected("the address of a DNS server such as 10.0.0.2 or 10.0.0.2:5353, or off", text);
 }
 
 /** A host, "*.DOMAIN" for its subdomains, or "*". Returns it in lower case. */
 export function readHostPattern(text: string): string {
   const pattern = text.toLowerCase().replace(/(?<=\w)\.$/, "");
   if (/^(?:\*|(?:\*\.)?[\w-]+(?:\.[\w-]+)*)$/.test(pattern) || isIP(pattern) === 6) return pattern;
-  throw new InvalidValue(
-    `expects a host without scheme or port, such as shop.example.org, *.example.org or *, not "${text}"`,
+  throw expected(
+    "a host without scheme or port, such as shop.example.org, *.example.org or *",
+    text,
   );
 }
 
@@ -132,7 +136,7 @@ export function readDomainOrOff(text: string): string | undefined {
   const domain = text.toLowerCase().replace(/\.$/, "");
   const labels = domain.split(".");
   if (labels.length > 1 && labels.every(isLabel)) return domain;
-  throw new InvalidValue(`expects a domain such as cluster.local, or off, not "${text}"`);
+  throw expected("a domain such as cluster.local, or off", text);
 }
 
 /** An IP address or a CIDR block. Returns ADDRESS/BITS. */
@@ -141,22 +145,18 @@ export function readNetwork(text: string): string {
   const bitsMax = isIP(address) === 4 ? 32 : 128;
   const length = Number(bits ?? bitsMax);
   if (isIP(address) !== 0 && length <= bitsMax) return `${address}/${length}`;
-  throw new InvalidValue(
-    `expects an IP address or a network such as 10.0.0.5, 10.0.0.0/24 or fd00::/64, not "${text}"`,
-  );
+  throw expected("an IP address or a network such as 10.0.0.5, 10.0.0.0/24 or fd00::/64", text);
 }
 
 export function readLabel(text: string): string {
   if (isLabel(text)) return text;
-  throw new InvalidValue(
-    `expects a DNS label (1 to 63 of a-z, 0-9 and "-", no "-" at either end), not "${text}"`,
-  );
+  throw expected('a DNS label (1 to 63 of a-z, 0-9 and "-", no "-" at either end)', text);
 }
 
 /** A free-form short name: zone, region, group. */
 export function readWord(text: string): string {
   if (WORD.test(text)) return text;
-  throw new InvalidValue(`expects 1 to 63 letters, digits, ".", "_" and "-", not "${text}"`);
+  throw expected('1 to 63 letters, digits, ".", "_" and "-"', text);
 }
 
 /** A path, possibly relative. */
@@ -168,7 +168,7 @@ export function readPath(text: string): string {
 /** KEY=VALUE. */
 export function readPair(text: string): readonly [string, string] {
   const equals = text.indexOf("=");
-  if (equals < 1) throw new InvalidValue(`expects KEY=VALUE, not "${text}"`);
+  if (equals < 1) throw expected("KEY=VALUE", text);
   const key = text.slice(0, equals);
   const value = text.slice(equals + 1);
   if (!PAIR_KEY.test(key)) {
@@ -186,14 +186,14 @@ export function readPair(text: string): readonly [string, string] {
 export function readBoolean(text: string): boolean {
   if (/^(?:true|1|yes|on)$/i.test(text)) return true;
   if (/^(?:false|0|no|off)$/i.test(text)) return false;
-  throw new InvalidValue(`expects true or false, not "${text}"`);
+  throw expected("true or false", text);
 }
 
 export function readThreadCount(text: string): number | "auto" {
   const count = Number(text);
   if (text === "auto") return text;
   if (/^\d{1,2}$/.test(text) && count <= DATA_THREADS_MAX) return count;
-  throw new InvalidValue(`expects auto or a number from 0 to ${DATA_THREADS_MAX}, not "${text}"`);
+  throw expected(`auto or a number from 0 to ${DATA_THREADS_MAX}`, text);
 }
 
 /** A parser that accepts one of the given words. */
@@ -202,6 +202,6 @@ export function oneOf<const Word extends string>(words: readonly Word[]): (text:
     const found = words.find((word) => word === text);
     if (found !== undefined) return found;
     const choice = words.join(", ").replace(/, (?=[^,]+$)/, " or ");
-    throw new InvalidValue(`expects ${choice}, not "${text}"`);
+    throw expected(`${choice}`, text);
   };
 }

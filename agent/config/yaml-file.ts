@@ -52,11 +52,11 @@ export function readConfigText(text: string, path: string): ConfigFile {
   const errors = [...problems, ...warnings];
   if (document !== undefined && errors.length === 0)
     return new SettingsReader(document, path).read();
-  return { given: new Map(), services: [], problems: errors };
+  return failed(...errors);
 }
 
-function failed(problem: string): ConfigFile {
-  return { given: new Map(), services: [], problems: [problem] };
+function failed(...problems: string[]): ConfigFile {
+  return { given: new Map(), services: [], problems };
 }
 
 type Mapping = YAMLMap<Node, Node | null>;

@@ -3,7 +3,6 @@
 import type { Random } from "../../core/seams.ts";
 import type { Millis } from "../../core/types.ts";
 import { Awareness } from "./awareness.ts";
-import type { Beliefs } from "./beliefs.ts";
 import type { MembershipConfig } from "./config.ts";
 import { Connections } from "./connections.ts";
 import { Dissemination } from "./dissemination.ts";
@@ -24,13 +23,7 @@ import { Verdicts } from "./verdicts.ts";
 import { WITNESS_ANSWERS_MIN } from "./witness.ts";
 
 /** State shared by several components. */
-export interface SharedParts {
-  readonly peers: Peers;
-  readonly awareness: Awareness;
-  readonly suspicions: Suspicions;
-  readonly rumours: Rumours;
-  readonly doubts: Rumours;
-}
+export type SharedParts = Readonly<ReturnType<typeof createSharedParts>>;
 
 /** What every component is given. */
 export interface Shared extends SharedParts {
@@ -40,21 +33,9 @@ export interface Shared extends SharedParts {
   readonly observers: Observers;
 }
 
-export interface Parts {
-  readonly own: OwnAnnouncement;
-  readonly members: Members;
-  readonly rows: MemberRows;
-  readonly observers: Observers;
-  readonly ledger: Ledger;
-  readonly beliefs: Beliefs;
-  readonly dissemination: Dissemination;
-  readonly verdicts: Verdicts;
-  readonly prober: Prober;
-  readonly connections: Connections;
-  readonly sync: MemberSync;
-}
+export type Parts = Readonly<ReturnType<typeof createParts>>;
 
-export function createSharedParts(): SharedParts {
+export function createSharedParts() {
   return {
     peers: new Peers(),
     awareness: new Awareness(),
@@ -64,7 +45,7 @@ export function createSharedParts(): SharedParts {
   };
 }
 
-export function createParts(options: MembershipOptions, common: SharedParts, now: Millis): Parts {
+export function createParts(options: MembershipOptions, common: SharedParts, now: Millis) {
   const { self, epoch, nonce, bind, config, random, signer, verifier } = options;
   const { peers, suspicions } = common;
   const members = new Members(options.registry ?? new Registry(), now);

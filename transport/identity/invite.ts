@@ -6,7 +6,7 @@ import { INVITE_ADDRESSES_MAX, signInvite } from "../../core/trust/invite.ts";
 import { findExcess, type Grant, type IssuerCertificate } from "../../core/trust/issuer.ts";
 import { isNamePattern, type Rights } from "../../core/trust/patterns.ts";
 import { originEntry } from "../../core/trust/revocations.ts";
-import { newSerial, openAuthority } from "./authority.ts";
+import { type AuthorityAccess, newSerial, openAuthority } from "./authority.ts";
 import { formatInvite } from "./invite-text.ts";
 import { checkRequest, type Subject } from "./issue.ts";
 import { recordDelegation } from "./ledger.ts";
@@ -16,9 +16,7 @@ import { KeySigner, newSeed } from "./signing.ts";
 const SINGLE_USE_TTL_MS = 86_400_000;
 const REUSABLE_TTL_MS = 30 * 86_400_000;
 
-export interface InviteRequest {
-  readonly dir: string;
-  readonly passphrase: string | undefined;
+export interface InviteRequest extends AuthorityAccess {
   /** Its name may be a pattern. */
   readonly subject: Subject;
   readonly addresses: readonly string[];

@@ -15,7 +15,7 @@ import { isPlace } from "../../core/trust/fields.ts";
 import { isServicePattern, RIGHTS, type Right, type Rights } from "../../core/trust/patterns.ts";
 import { nameEntry } from "../../core/trust/revocations.ts";
 import type { NodeId } from "../../core/types.ts";
-import { type Authority, newSerial, openAuthority } from "./authority.ts";
+import { type Authority, type AuthorityAccess, newSerial, openAuthority } from "./authority.ts";
 import { type Bundle, formatBundle, readBundle } from "./bundle.ts";
 import { toBase64 } from "./files.ts";
 import { recordIssue } from "./ledger.ts";
@@ -31,10 +31,7 @@ const CERTIFICATE_TTL_MS_MAX = 10 * 366 * 86_400_000;
 /** The other fields and the signature take up to 800 bytes. */
 const RIGHTS_BYTES_MAX = ROOT_SIGNED_BYTES_MAX - 800;
 
-export interface IssueRequest {
-  /** The authority's directory. */
-  readonly dir: string;
-  readonly passphrase: string | undefined;
+export interface IssueRequest extends AuthorityAccess {
   /** An identity file to renew; if undefined, a new key is created. */
   readonly renew?: string | undefined;
   /** The directory of the authority that issued the identity to renew; by default, `dir`. */

@@ -6,16 +6,14 @@ import { RIGHTS } from "../../core/trust/patterns.ts";
 import { originEntry } from "../../core/trust/revocations.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import type { NodeId } from "../../core/types.ts";
-import { type Authority, openAuthority } from "./authority.ts";
+import { type Authority, type AuthorityAccess, openAuthority } from "./authority.ts";
 import type { CertificateFile } from "./certificate-file.ts";
 import { base64Field } from "./files.ts";
 import { certify, checkRequest, OPERATOR_TTL_MS_MAX, type Subject } from "./issue.ts";
 import { findListed, findObstacle, type Records, readRecords, revokedAt } from "./renewal.ts";
 import { certifyIssuer } from "./sign.ts";
 
-export interface RenewRequest {
-  readonly dir: string;
-  readonly passphrase: string | undefined;
+export interface RenewRequest extends AuthorityAccess {
   readonly certificates: readonly Uint8Array[];
   /** Hosts to renew from the authority's own records. */
   readonly names: readonly string[];

@@ -19,7 +19,7 @@ import {
   readRevocations,
   signRevocations,
 } from "../../core/trust/revocations.ts";
-import { type Authority, openAuthority } from "./authority.ts";
+import { type Authority, type AuthorityAccess, openAuthority } from "./authority.ts";
 import {
   base64Field,
   base64List,
@@ -46,10 +46,7 @@ const NAME_ENTRY_MS_MIN = 90 * 86_400_000;
 /** Beyond this many entries, the room that is left in the list goes to certificates. */
 const ENTRIES_WITH_KEYS_MAX = REVOCATIONS_MAX / 4;
 
-export interface RevokeRequest {
-  /** The authority's directory. */
-  readonly dir: string;
-  readonly passphrase: string | undefined;
+export interface RevokeRequest extends AuthorityAccess {
   /** All certificates of the node that are still valid, or a single one. */
   readonly target: { readonly name: string } | { readonly serial: string };
   /** For an invite: also revoke the hosts that have enrolled with it. */

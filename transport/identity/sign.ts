@@ -7,7 +7,7 @@ import type { CertificateRequest } from "../../core/trust/request.ts";
 import { keyEntry, originEntry } from "../../core/trust/revocations.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import type { NodeId } from "../../core/types.ts";
-import { type Authority, newSerial, openAuthority } from "./authority.ts";
+import { type Authority, type AuthorityAccess, newSerial, openAuthority } from "./authority.ts";
 import type { CertificateFile } from "./certificate-file.ts";
 import { certify, checkRequest, defaultTtlMs, type Issued, type Subject } from "./issue.ts";
 import { recordDelegation } from "./ledger.ts";
@@ -16,9 +16,7 @@ import { type Records, readRecords, revokedAt } from "./renewal.ts";
 /** A renewal starts at half of the life, and must have time to be retried. */
 const ISSUED_TTL_MS_MIN = 10_000;
 
-export interface SignRequest {
-  readonly dir: string;
-  readonly passphrase: string | undefined;
+export interface SignRequest extends AuthorityAccess {
   readonly request: CertificateRequest;
   /** Without a name, that of the request is used, unless another key has it. */
   readonly subject: Omit<Subject, "name"> & { readonly name: string | undefined };
