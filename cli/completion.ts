@@ -5,11 +5,10 @@
  */
 
 import { AgentClient } from "../agent/api/agent-client.ts";
-import type { ServiceShape } from "../agent/api/shapes.ts";
 import { findSocket } from "../agent/config/paths.ts";
-import { DEFAULT_NAMESPACE } from "../core/names.ts";
 import { type Command, type Completion, type Flag, flagsOf } from "./command.ts";
 import { loadCommands } from "./registry.ts";
+import { shortName } from "./service-names.ts";
 
 export const SHELLS = ["bash", "zsh", "fish"] as const;
 type Shell = (typeof SHELLS)[number];
@@ -78,18 +77,14 @@ async function complete(
       word,
     );
   const services = await agent.get("/v1/services", options);
-  if (what === "services") return matching(services.map(nameOf), word);
+  if (what === "services") return matching(services.map(shortName), word);
   const at = command.positionals.findIndex(({ complete: kind }) => kind === "services");
   const service = positionalsIn(args, flagsOf(command))[at];
-  const instances = services.find((row) => nameOf(row) === service)?.instances ?? [];
+  const instances = services.find((row) => shortName(row) === service)?.instances ?? [];
   return matching(
     instances.map(({ id }) => id),
     word,
   );
-}
-
-function nameOf({ namespace, name }: ServiceShape): string {
-  return namespace === DEFAULT_NAMESPACE ? name : `${namespace}/${name}`;
 }
 
 function flagOf(flags: readonly Flag[], word: string): Flag | undefined {

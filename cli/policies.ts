@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
 import type { PolicyChange } from "../agent/policies/administration.ts";
-import type { PolicyKey, PolicyObject } from "../core/policy.ts";
+import { type PolicyKey, type PolicyObject, titleOf } from "../core/policy.ts";
 import type { WallMillis } from "../core/types.ts";
 import { type Call, type Flag, pathFlag, valueFlag } from "./command.ts";
 import { print, warn } from "./output.ts";
@@ -46,7 +46,7 @@ export async function changePolicies(
   const { unconfirmed } = answer;
   const changes = [...unchanged, ...answer.changes];
   const warnings = changes.flatMap((change) =>
-    change.problems.map((problem) => `${nameOf(change)}: ${problem}`),
+    change.problems.map((problem) => `${titleOf(change)}: ${problem}`),
   );
   warn(call, warnings.slice(0, WARNINGS_MAX));
   if (warnings.length > WARNINGS_MAX) {
@@ -69,11 +69,7 @@ export async function changePolicies(
 }
 
 function changeLine(change: PolicyChange): string {
-  return `${nameOf(change)} ${change.change === "missing" ? "does not exist" : change.change}\n`;
-}
-
-function nameOf({ kind, namespace, name }: PolicyChange): string {
-  return `${kind} ${namespace === "" ? name : `${namespace}/${name}`}`;
+  return `${titleOf(change)} ${change.change === "missing" ? "does not exist" : change.change}\n`;
 }
 
 function signerFile({ values, terminal }: Call): string | undefined {

@@ -25,3 +25,7 @@ export interface PolicyDocument extends PolicyKey {
   readonly acceptedAt: WallMillis;
   readonly object: PolicyObject;
 }
+
+export function titleOf({ kind, namespace, name }: Omit<PolicyKey, "group">): string {
+  return namespace === "" ? `${kind} ${name}` : `${kind} ${namespace}/${name}`;
+}

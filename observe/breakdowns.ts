@@ -1,4 +1,6 @@
 /** The requests of each service by gRPC method, and by how those ended that did not succeed. */
+
+import { getOrCreate } from "../core/collections/maps.ts";
 import { type BucketReader, COUNTER } from "./bucket.ts";
 import type { MethodRow } from "./contract.ts";
 import { CLIENTS, type FlowName } from "./history.ts";
@@ -49,7 +51,6 @@ export class Breakdowns {
 }
 
 function cellOf(table: Table, row: string, column: string): Sum {
-  const sums = table.get(row) ?? new Map<string, Sum>();
-  table.set(row, sums);
+  const sums = getOrCreate(table, row, () => new Map());
   return sumOf(sums, column);
 }

@@ -84,14 +84,6 @@ export class Merged {
     for (const agent of this.#parts.keys()) if (!isKept(agent)) this.#parts.delete(agent);
   }
 
-  /** Forgets everything. */
-  clear(): void {
-    this.#parts.clear();
-    this.#trends.clear();
-    this.#troubles.clear();
-    this.#end = 0;
-  }
-
   /** `wallMs` and `doubtMs` as in Part.add. */
   add(part: Part, report: AgentReport, wallMs: number, doubtMs: number): void {
     const added = part.add(report, wallMs, doubtMs);

@@ -56,6 +56,6 @@ export class Roster {
   }
 }
 
-function placeOf({ service, id, agent }: InstanceView): string {
+export function placeOf({ service, id, agent }: InstanceView): string {
   return `${service} ${id} ${agent}`;
 }

@@ -2,7 +2,7 @@
 
 import { type KubernetesNames, kubernetesTarget } from "../../core/dns/kubernetes-names.ts";
 import { isMeshHost, meshHostOf } from "../../core/names.ts";
-import type { PolicyObject } from "../../core/policy.ts";
+import { type PolicyObject, titleOf } from "../../core/policy.ts";
 import {
   about,
   anything,
@@ -19,7 +19,6 @@ import { INPUT_BYTES_MAX } from "../config/input-limits.ts";
 import type { PolicyPage } from "../observe/policy-page.ts";
 import type { PolicyVersions } from "../observe/policy-versions.ts";
 import type { PolicyAdministration, PolicyChange } from "../policies/administration.ts";
-import { titleOf } from "../policies/submitted.ts";
 import { crossChecked, plainText } from "../registrations/field-schemas.ts";
 import type { PolicyShape } from "./contract.ts";
 import { ApiError, invalidBody } from "./problem.ts";

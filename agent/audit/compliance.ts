@@ -1,9 +1,10 @@
 /** Checks requirements against the running mesh, for `policy check` and for the verdict. */
+
+import { titleOf } from "../../core/policy.ts";
 import type { Finding } from "../../observe/contract.ts";
 import { listNames } from "../../observe/format.ts";
 import { checkRequirements, type RequirementResult } from "../../policies/requirements/check.ts";
 import type { Requirement } from "../../policies/requirements/schema.ts";
-import { titleOf } from "../policies/submitted.ts";
 import { type Inventory, offeredServices } from "./inventory.ts";
 
 export function checkMesh(

@@ -1,5 +1,5 @@
 /** The report for an auditor: what is permitted, what has happened, and how far the evidence reaches. */
-import type { PolicyDocument } from "../../core/policy.ts";
+import { type PolicyDocument, titleOf } from "../../core/policy.ts";
 import { rightsOf } from "../../core/trust/certificate.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import type { ServiceKey } from "../../core/types.ts";
@@ -11,7 +11,6 @@ import { EXTERNAL_HOST_KIND } from "../../policies/documents/external-hosts.ts";
 import { isDataPolicy } from "../../policies/privacy/data-policies.ts";
 import { specOf } from "../../policies/privacy/data-rules.ts";
 import { reachOf } from "../../policies/reach.ts";
-import { titleOf } from "../policies/submitted.ts";
 import { type Inventory, type MemberFacts, offeredServices } from "./inventory.ts";
 import { countOf, decisionsOf, type Permission, permissionsOf, rowsOf } from "./permissions.ts";
 import { formatDay, type Outcome, type UsageRow } from "./usage.ts";

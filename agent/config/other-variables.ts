@@ -6,6 +6,10 @@ export interface OtherVariable {
   readonly example: string;
 }
 
+function exported(summary: string, example: string): OtherVariable {
+  return { summary, type: "string", fallback: "set by Grapevine", example };
+}
+
 export const OTHER_VARIABLES: Readonly<Record<string, OtherVariable>> = {
   GRAPEVINE_CONFIG: {
     summary: "configuration file of `grapevine agent`; the same as `--config`",
@@ -25,24 +29,15 @@ export const OTHER_VARIABLES: Readonly<Record<string, OtherVariable>> = {
     fallback: "the agent's identity",
     example: "alice.id",
   },
-  GRAPEVINE_SERVICE: {
-    summary: "set by the agent for exec checks and by `grapevine run`: the service",
-    type: "string",
-    fallback: "set by Grapevine",
-    example: "default/web",
-  },
-  GRAPEVINE_INSTANCE: {
-    summary: "set in the same cases: the instance",
-    type: "string",
-    fallback: "set by Grapevine",
-    example: "web-1-8080",
-  },
-  GRAPEVINE_WORKLOAD: {
-    summary: "set by `grapevine run`: the workload identity used by `connect`",
-    type: "string",
-    fallback: "set by Grapevine",
-    example: "shop/web",
-  },
+  GRAPEVINE_SERVICE: exported(
+    "set by the agent for exec checks and by `grapevine run`: the service",
+    "default/web",
+  ),
+  GRAPEVINE_INSTANCE: exported("set in the same cases: the instance", "web-1-8080"),
+  GRAPEVINE_WORKLOAD: exported(
+    "set by `grapevine run`: the workload identity used by `connect`",
+    "shop/web",
+  ),
   GRAPEVINE_STORE: {
     summary:
       "where programs and `grapevine store` find the [store](../guides/actors.md#stores) of durable actors",
@@ -50,12 +45,7 @@ export const OTHER_VARIABLES: Readonly<Record<string, OtherVariable>> = {
     fallback: "./actors.db",
     example: "postgres://db.mesh/shop",
   },
-  GRAPEVINE_ADDRESS: {
-    summary: "set for exec checks: the address of the instance",
-    type: "string",
-    fallback: "set by Grapevine",
-    example: "127.0.0.1:8080",
-  },
+  GRAPEVINE_ADDRESS: exported("set for exec checks: the address of the instance", "127.0.0.1:8080"),
   GRAPEVINE_KUBERNETES_CLUSTER: {
     summary: "with `--kubernetes`: name of this cluster, unique in the mesh",
     type: "DNS label of up to 20 characters",

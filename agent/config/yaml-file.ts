@@ -6,6 +6,7 @@
 
 import { dirname } from "node:path";
 import { isMap, isScalar, isSeq, type Node, type YAMLMap } from "yaml";
+import { append } from "../../core/collections/maps.ts";
 import { closest } from "../../core/schema/closest.ts";
 import { typeName } from "../../core/schema/schema.ts";
 import type { Registration } from "../registrations/registration.ts";
@@ -175,9 +176,8 @@ class SettingsReader {
 
   #put(key: SettingKey, node: Node, text: string | undefined): void {
     if (text === undefined) return;
-    const texts = this.#given.get(key) ?? [];
-    texts.push({ text, place: `${this.#of(node)}: ${key}`, folder: dirname(this.#path) });
-    this.#given.set(key, texts);
+    const place = `${this.#of(node)}: ${key}`;
+    append(this.#given, key, { text, place, folder: dirname(this.#path) });
   }
 
   #wrongType(key: string, wanted: string, node: Node): void {

@@ -31,14 +31,10 @@ type Affected = Parts<
   | "gateways"
 >;
 
-export interface Certificates {
-  readonly loop: TrustLoop;
-  readonly administration: IdentityAdministration;
-  readonly condition: () => TrustCondition;
-}
+export type Certificates = ReturnType<typeof openCertificates>;
 
 /** Call it before the node boots. */
-export function openCertificates(parts: Affected, isInformed: () => boolean): Certificates {
+export function openCertificates(parts: Affected, isInformed: () => boolean) {
   const { trust, planes, node, clock, events } = parts;
   const { credentials, stored, identity } = trust;
   const forgers = new Forgers(() => KeyVerifier.failures);

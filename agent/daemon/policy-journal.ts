@@ -1,5 +1,6 @@
 /** Follows the changes of policies: for their history, events, both logs and the verdict. */
 import { join } from "node:path";
+import { titleOf } from "../../core/policy.ts";
 import type { LocalInstance } from "../../core/view.ts";
 import { type PolicyStatement, validatePolicy } from "../../membership/policies/statement.ts";
 import type { MeshNode } from "../../node/mesh-node.ts";
@@ -9,7 +10,6 @@ import { RecentChanges } from "../observe/policy-changes.ts";
 import { PolicyVersions } from "../observe/policy-versions.ts";
 import { changeBy, PolicyHistory, type Succession } from "../policies/history.ts";
 import { signatureOf, signerOf } from "../policies/signature.ts";
-import { titleOf } from "../policies/submitted.ts";
 import type { Queries } from "../queries/queries.ts";
 import type { Parts } from "./parts.ts";
 import { isRevoked } from "./revocations.ts";

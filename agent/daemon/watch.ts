@@ -1,6 +1,7 @@
 /** Connects the running node to the queries that agents ask each other about the mesh. */
 
 import { encode } from "../../core/codec.ts";
+import { titleOf } from "../../core/policy.ts";
 import { readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
@@ -15,7 +16,6 @@ import {
   type TrustCondition,
 } from "../../observe/report.ts";
 import { FAULT_KIND } from "../../policies/documents/injected-faults.ts";
-import type { Auditor } from "../audit/auditor.ts";
 import { kubectlDeletion, ownerOf } from "../kubernetes/owner.ts";
 import { GATEWAYS_QUESTION, type Gateways } from "../listeners/gateways.ts";
 import { ActorHosts } from "../observe/actor-hosts.ts";
@@ -27,7 +27,6 @@ import { ProfileSearch } from "../observe/profile-search.ts";
 import { RequestSearch } from "../observe/request-search.ts";
 import { certificateFindings } from "../policies/certificate-ends.ts";
 import { gatewayAgents } from "../policies/gateway-agents.ts";
-import { titleOf } from "../policies/submitted.ts";
 import { closedPortConcern, UnservedListeners } from "../policies/unserved-listeners.ts";
 import type { RegisteredInstance } from "../registrations/row.ts";
 import { descriptorReader } from "../telemetry/descriptors.ts";
@@ -37,15 +36,7 @@ import type { Parts } from "./parts.ts";
 import { PolicyJournal } from "./policy-journal.ts";
 import { readinessOf } from "./readiness.ts";
 
-export interface Watching {
-  readonly watch: MeshWatch;
-  readonly requests: RequestSearch;
-  readonly callers: CallerSearch;
-  readonly profiles: ProfileSearch;
-  readonly journal: PolicyJournal;
-  readonly auditor: Auditor;
-  readonly actorHosts: ActorHosts;
-}
+export type Watching = ReturnType<typeof openWatch>;
 
 type Watched = Parts<
   | "config"
@@ -69,7 +60,7 @@ type Watched = Parts<
   | "gateways"
 >;
 
-export function openWatch(parts: Watched, trustCondition: () => TrustCondition): Watching {
+export function openWatch(parts: Watched, trustCondition: () => TrustCondition) {
   const { clock, events, observation, records, data, queries, node, gateways } = parts;
   const { history, roster, delays, served } = observation;
   const actorHosts = new ActorHosts(node.actors, clock, parts.registry);

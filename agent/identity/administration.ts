@@ -1,7 +1,7 @@
 /** What operators do with the certificates and roots of a running mesh. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { GrapevineError } from "../../core/errors.ts";
-import type { PolicyKey } from "../../core/policy.ts";
+import { titleOf } from "../../core/policy.ts";
 import type { Signer } from "../../core/seams.ts";
 import { isNewer, readKeptCertificate, rootOf } from "../../core/trust/certificate.ts";
 import { signOfflineRequest } from "../../core/trust/request.ts";
@@ -165,7 +165,7 @@ export class IdentityAdministration {
       );
       if (late === undefined) continue;
       return (
-        `${nameOf(late)} was applied under the old root after the list was signed; run ` +
+        `${titleOf(late)} was applied under the old root after the list was signed; run ` +
         '"grapevine ca rotate --finish" again'
       );
     }
@@ -210,8 +210,4 @@ export class IdentityAdministration {
       ? row("held", "another name or region takes effect when its agent restarts")
       : row("unconfirmed", `see "grapevine status" on ${name}`);
   }
-}
-
-function nameOf({ kind, namespace, name }: PolicyKey): string {
-  return `${kind} ${namespace === "" ? name : `${namespace}/${name}`}`;
 }

@@ -1,5 +1,5 @@
 /** The changes of policies in the last minutes, which the verdict compares with the start of errors. */
-import type { PolicyDocument } from "../../core/policy.ts";
+import { type PolicyDocument, titleOf } from "../../core/policy.ts";
 import { keyOf } from "../../membership/policies/policy-store.ts";
 import type { PolicyStatement } from "../../membership/policies/statement.ts";
 import type { AppliedChange } from "../../observe/facts.ts";
@@ -7,7 +7,6 @@ import { isDryRun, reachOf } from "../../policies/reach.ts";
 import { kubectlDeletion, ownerOf } from "../kubernetes/owner.ts";
 import { changeBy, isSameContent, type Succession } from "../policies/history.ts";
 import { signerOf } from "../policies/signature.ts";
-import { titleOf } from "../policies/submitted.ts";
 
 const CHANGES_MAX = 1_024;
 /** Trouble is dated as far back as it has been watched, which may exceed the history of traffic. */

@@ -6,7 +6,12 @@
 
 import { setImmediate, setTimeout } from "node:timers/promises";
 import { GrapevineError } from "../../core/errors.ts";
-import type { PolicyDocument, PolicyKey, PolicyObject } from "../../core/policy.ts";
+import {
+  type PolicyDocument,
+  type PolicyKey,
+  type PolicyObject,
+  titleOf,
+} from "../../core/policy.ts";
 import type { DecisionRecord } from "../../core/record.ts";
 import { backendCheckOf } from "../../core/router/backend-check.ts";
 import type { Random } from "../../core/seams.ts";
@@ -38,6 +43,7 @@ import { bypassWarnings } from "../../policies/services/warnings.ts";
 import { statusOf } from "../../policies/status.ts";
 import type { NodeIdentity } from "../../transport/identity/node-identity.ts";
 import type { StoredPolicy } from "../../transport/storage/contract.ts";
+import { Sequencer } from "../sequencer.ts";
 import { validateUpdate } from "./broken-updates.ts";
 import { certificateConditions } from "./certificate-ends.ts";
 import { isSecret, type SecretReader, signedContent, wantedPolicies } from "./changes.ts";
@@ -52,7 +58,7 @@ import {
 import { isPlainSecret, readersOf, withoutSeals } from "./secrets.ts";
 import { type IsRevoked, signatureOf, signerOf } from "./signature.ts";
 import { problemsInStatus } from "./status-problems.ts";
-import { mistakeInSigned, readObjects, titleOf } from "./submitted.ts";
+import { mistakeInSigned, readObjects } from "./submitted.ts";
 
 /** A live agent whose certificate lets it serve Gateways. */
 export interface GatewayAgent extends SecretReader {
@@ -124,7 +130,7 @@ export interface Standing {
 export class PolicyAdministration {
   readonly #seams: AdministrationSeams;
   /** Changes are made one call after the other. */
-  #former: Promise<unknown> = Promise.resolve();
+  readonly #turns = new Sequencer();
 
   constructor(seams: AdministrationSeams) {
     this.#seams = seams;
@@ -210,7 +216,7 @@ export class PolicyAdministration {
     inputs: readonly unknown[],
     namespace = this.#seams.namespace,
   ): Promise<readonly PolicyChange[]> {
-    return this.#inTurn(() => {
+    return this.#turns.run("", () => {
       const readers = this.#seams.gatewayAgents();
       return this.#sign(
         readObjects(inputs, namespace).map((wanted) => {
@@ -254,7 +260,7 @@ export class PolicyAdministration {
     inputs: readonly PolicyObject[],
     namespace = this.#seams.namespace,
   ): Promise<readonly PolicyChange[]> {
-    return this.#inTurn(() =>
+    return this.#turns.run("", () =>
       this.#sign(wantedPolicies(inputs, namespace).map(({ key }) => ({ key, object: null }))),
     );
   }
@@ -276,13 +282,7 @@ export class PolicyAdministration {
 
   /** Accepts statements signed by operators. Rejects with `policy_invalid`, `forbidden` or `conflict`. */
   accept(signed: readonly Uint8Array[]): Promise<readonly PolicyChange[]> {
-    return this.#inTurn(async () => this.#describe(await this.#accept(signed)));
-  }
-
-  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    const result = this.#former.then(work);
-    this.#former = result.catch(() => {});
-    return result;
+    return this.#turns.run("", async () => this.#describe(await this.#accept(signed)));
   }
 
   async #accept(signed: readonly Uint8Array[]): Promise<readonly KeyedChange[]> {

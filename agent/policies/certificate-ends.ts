@@ -1,7 +1,7 @@
 /** Finds the certificates in Secrets and ConfigMaps that are not valid, or soon will not be. */
 
 import { getOrCreate } from "../../core/collections/maps.ts";
-import type { PolicyDocument } from "../../core/policy.ts";
+import { type PolicyDocument, titleOf } from "../../core/policy.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { formatUtc } from "../../core/trust/utc.ts";
 import type { Finding } from "../../observe/contract.ts";
@@ -10,7 +10,6 @@ import { authorityIn } from "../../policies/documents/certificate-authority.ts";
 import type { Condition } from "../../policies/documents/condition.ts";
 import { fieldsAt } from "../../policies/documents/fields.ts";
 import { isValidAt, type Period, periodOf, readCertificates, readChain } from "./chain.ts";
-import { titleOf } from "./submitted.ts";
 
 /** Automatic renewals usually come when a third is left. */
 const LAST_SHARE = 1 / 4;

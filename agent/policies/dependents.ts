@@ -1,6 +1,5 @@
 /** Tells an operator what a deletion has broken. */
-import type { PolicyKey } from "../../core/policy.ts";
-import { titleOf } from "./submitted.ts";
+import { type PolicyKey, titleOf } from "../../core/policy.ts";
 
 /** The kinds that other objects refer to. */
 const NEEDED_KINDS = new Set([

@@ -1,17 +1,13 @@
 /** Checks the objects that arrive over the local API, signed or not, before anything is stored. */
 import { isDeepStrictEqual } from "node:util";
 import { GrapevineError } from "../../core/errors.ts";
-import type { PolicyKey, PolicyObject } from "../../core/policy.ts";
+import { type PolicyObject, titleOf } from "../../core/policy.ts";
 import { describeProblem, pathText } from "../../core/schema/problem.ts";
 import { keyOf } from "../../membership/policies/policy-store.ts";
 import { keyOfObject, problemsOf } from "../../policies/kinds.ts";
 import { type WantedPolicy, wantedPolicies } from "./changes.ts";
 import { checkObject } from "./policy-file.ts";
 import { withReadKeys } from "./read-keys.ts";
-
-export function titleOf({ kind, namespace, name }: Omit<PolicyKey, "group">): string {
-  return namespace === "" ? `${kind} ${name}` : `${kind} ${namespace}/${name}`;
-}
 
 /** Throws `policy_invalid` with every mistake. */
 export function readObjects(

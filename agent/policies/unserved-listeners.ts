@@ -1,5 +1,7 @@
 /** Findings about Gateways at which clients get no answer. Such clients leave no trace in the traffic. */
-import type { PolicyDocument } from "../../core/policy.ts";
+
+import { getOrCreate } from "../../core/collections/maps.ts";
+import { type PolicyDocument, titleOf } from "../../core/policy.ts";
 import { permits } from "../../core/trust/certificate.ts";
 import type { Finding } from "../../observe/contract.ts";
 import { listNames } from "../../observe/format.ts";
@@ -13,7 +15,6 @@ import {
 } from "../../policies/gateways/listeners.ts";
 import type { GatewayAgent } from "./administration.ts";
 import { readersOf } from "./secrets.ts";
-import { titleOf } from "./submitted.ts";
 
 type Outage = Pick<Finding, "title" | "reason" | "remedy">;
 
@@ -50,8 +51,7 @@ function findUnserved(
   documents: readonly PolicyDocument[],
   gatewayAgents: () => readonly GatewayAgent[],
 ): Outage[] {
-  const index = indexes.get(documents) ?? new PolicyIndex(documents);
-  indexes.set(documents, index);
+  const index = getOrCreate(indexes, documents, () => new PolicyIndex(documents));
   const gateways = [...index.all("Gateway")];
   const serving = gateways.length === 0 ? [] : gatewayAgents().filter((each) => each.isServing);
   return gateways.flatMap((gateway) => {

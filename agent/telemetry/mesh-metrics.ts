@@ -5,6 +5,7 @@
 import type { BreakerState } from "../../core/router/policy.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { MeshView, ServiceView } from "../../core/view.ts";
+import { isLive } from "../../membership/trust/contract.ts";
 import { Standings } from "../../observe/standing.ts";
 import type { MetricsRegistry } from "./metrics.ts";
 
@@ -147,8 +148,7 @@ function countMembers(view: MeshView) {
   let maintained = 0;
   for (const member of view.members.values()) {
     if (member.leaving) leavers += 1;
-    const isUp = member.state === "alive" || member.state === "suspect";
-    if (isUp && member.maintenance !== undefined) maintained += 1;
+    if (isLive(member) && member.maintenance !== undefined) maintained += 1;
   }
   return { leavers, maintained };
 }

@@ -2,9 +2,12 @@
  * Derives events about members and instances from the difference between consecutive views, so that
  * events can never contradict the view.
  */
+
+import { getOrCreate } from "../../core/collections/maps.ts";
 import type { NodeId } from "../../core/types.ts";
 import type { InstanceView, MemberView, MeshView } from "../../core/view.ts";
 import { FOUND_DETAIL } from "../../observe/changes.ts";
+import { placeOf } from "../../observe/roster.ts";
 import { type Standing, Standings } from "../../observe/standing.ts";
 import type { MeshEventSubject, MeshEventType } from "./events.ts";
 
@@ -155,8 +158,7 @@ export class ViewEvents {
       if (isUp(view.members.get(gone.agent))) {
         this.#publish(gone.agent, "instance.deregistered", instanceSubject(gone));
       } else {
-        const away = this.#away.get(gone.agent) ?? new Map<string, InstanceView>();
-        this.#away.set(gone.agent, away.set(place, gone));
+        getOrCreate(this.#away, gone.agent, () => new Map()).set(place, gone);
       }
     }
   }
@@ -217,10 +219,6 @@ function changed(before: InstanceView, after: InstanceView): boolean {
     before.ports.join() !== after.ports.join() ||
     JSON.stringify(before.tags) !== JSON.stringify(after.tags)
   );
-}
-
-function placeOf({ service, id, agent }: InstanceView): string {
-  return `${service} ${id} ${agent}`;
 }
 
 function memberSubject(member: MemberView): MeshEventSubject {

@@ -15,6 +15,7 @@
  */
 import { decode, encode } from "../../core/codec.ts";
 import { CONTROL_PACKET_BYTES_MAX } from "../../core/limits.ts";
+import { isBytes } from "../../core/trust/fields.ts";
 import type { NodeId } from "../../core/types.ts";
 import {
   decodePush,
@@ -110,7 +111,7 @@ export function decodeMemberPacket(bytes: Uint8Array): MemberPacket | undefined 
       if (!isRecords(first) || !isRecords(second)) return undefined;
       return { kind: "push", records: first, doubts: second };
     case 6: {
-      const buckets = isBytes(first) ? readBuckets(first) : undefined;
+      const buckets = first instanceof Uint8Array ? readBuckets(first) : undefined;
       if (buckets === undefined || !isRecords(second)) return undefined;
       return { kind: "sync", buckets, records: second };
     }
@@ -192,13 +193,9 @@ function isNodeId(value: unknown): value is NodeId {
   return typeof value === "string" && value.length > 0 && value.length <= 128;
 }
 
-function isBytes(value: unknown): value is Uint8Array {
-  return value instanceof Uint8Array;
-}
-
 /** At most one byte per bucket, ascending, so that no bucket appears twice. */
 function isBucketList(value: unknown): value is Uint8Array {
-  if (!isBytes(value) || value.length > BUCKETS) return false;
+  if (!isBytes(value, BUCKETS)) return false;
   for (let at = 1; at < value.length; at += 1) {
     if ((value[at] as number) <= (value[at - 1] as number)) return false;
   }
@@ -209,6 +206,6 @@ function isRecords(value: unknown): value is RecordBytes {
   return (
     Array.isArray(value) &&
     value.length <= RECORDS_PER_PACKET_MAX &&
-    value.every((item) => isBytes(item) && item.length <= RECORD_BYTES_MAX)
+    value.every((item) => isBytes(item, RECORD_BYTES_MAX))
   );
 }

@@ -3,7 +3,7 @@
  * the most specific hostname of its routes with a match, then the best match.
  */
 
-import { append } from "../../core/collections/maps.ts";
+import { append, getOrCreate } from "../../core/collections/maps.ts";
 import { memoize } from "../../core/collections/memoize.ts";
 import type { PolicyDocument } from "../../core/policy.ts";
 import type {
@@ -225,10 +225,7 @@ function hostTables(
       const attached = attach(route, ref, listeners, index);
       if ("reason" in attached) continue;
       for (const { hosts } of attached.filter((each) => each.listener === listener)) {
-        for (const host of hosts) {
-          const known = byHost.get(host) ?? new Set();
-          byHost.set(host, known.add(route));
-        }
+        for (const host of hosts) getOrCreate(byHost, host, () => new Set()).add(route);
       }
     }
   }

@@ -5,6 +5,7 @@
  */
 import { actorTypeOf, defineActor } from "../../core/actors/definition.ts";
 import { IdTable } from "../../core/collections/id-table.ts";
+import { getOrCreate } from "../../core/collections/maps.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { RequestHead, ResponseHead } from "../../core/http/message.ts";
 import { fieldValue, NO_FIELDS } from "../../core/http/syntax.ts";
@@ -248,9 +249,8 @@ export class Applications {
     if (known !== undefined) return known;
     const instance = new Instance(service.workers);
     instance.setTroubles(this.#troubles.get(`${service.name}@${agent.host.name}`) ?? []);
-    const ofAgent = this.#instances.get(agent) ?? new Map<Service, Map<string, Instance>>();
-    ofAgent.set(service, (ofAgent.get(service) ?? new Map()).set(id, instance));
-    this.#instances.set(agent, ofAgent);
+    const ofAgent = getOrCreate(this.#instances, agent, () => new Map());
+    getOrCreate(ofAgent, service, () => new Map()).set(id, instance);
     return instance;
   }
 

@@ -50,11 +50,6 @@ export class Starver {
     this.#block();
   }
 
-  /** Number of times the CPU was taken away. */
-  get blocks(): number {
-    return this.#blocks;
-  }
-
   end(): void {
     if (this.#isOver) return;
     this.#isOver = true;

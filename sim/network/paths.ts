@@ -113,11 +113,6 @@ export class Paths {
     this.#conditions.clear();
   }
 
-  clear(): void {
-    this.#faults.length = 0;
-    this.#conditions.clear();
-  }
-
   blocked(from: number, to: number): "cut" | "clog" | undefined {
     return this.#faults.length === 0 ? undefined : this.#conditionsOf(from, to).block;
   }

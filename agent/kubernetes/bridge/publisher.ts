@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Logger } from "pino";
 import { GrapevineError } from "../../../core/errors.ts";
-import type { PolicyDocument, PolicyObject } from "../../../core/policy.ts";
+import { type PolicyDocument, type PolicyObject, titleOf } from "../../../core/policy.ts";
 import type { Clock } from "../../../core/seams.ts";
 import { permits } from "../../../core/trust/certificate.ts";
 import type { PolicyReplica } from "../../../membership/policies/replica.ts";
@@ -13,7 +13,6 @@ import { keyOfObject } from "../../../policies/kinds.ts";
 import type { GatewayAgent, PolicyAdministration } from "../../policies/administration.ts";
 import { wantedPolicies } from "../../policies/changes.ts";
 import { readersOf } from "../../policies/secrets.ts";
-import { titleOf } from "../../policies/submitted.ts";
 import { ownerOf } from "../owner.ts";
 import type { ClusterObject } from "./cluster-objects.ts";
 import type { GatewayAsker } from "./gateway-ports.ts";

@@ -11,10 +11,7 @@ export const callAnswered: CreateChecker = () => {
     statement: "in quiet times every actor call is answered",
     countsCases: true,
     on: {
-      start: (event) => excuses.onStart(event),
-      stop: (event) => excuses.onStop(event),
-      fault: (event) => excuses.onFault(event),
-      healed: (event) => excuses.onHealed(event),
+      ...excuses.on,
       call: ({ at, call }) => {
         open.set(call, at);
       },

@@ -19,13 +19,11 @@ export const lookedUp: CreateChecker = () => {
       "in quiet times a lookup lists exactly the instances that have been offered for a while",
     countsCases: true,
     on: {
+      ...excuses.on,
       start: (event) => {
         excuses.onStart(event);
         offers.onStart(event);
       },
-      stop: (event) => excuses.onStop(event),
-      fault: (event) => excuses.onFault(event),
-      healed: (event) => excuses.onHealed(event),
       registered: (event) => offers.on(event),
       deregistered: (event) => offers.on(event),
       lookup: ({ at, node, service, instances }, report) => {

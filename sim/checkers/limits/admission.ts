@@ -41,10 +41,7 @@ export const admission: CreateChecker = ({ concurrentMax }) => {
     statement: "an instance refuses requests only while it works on as many as its policy allows",
     countsCases: true,
     on: {
-      start: (event) => excuses.onStart(event),
-      stop: (event) => excuses.onStop(event),
-      fault: (event) => excuses.onFault(event),
-      healed: (event) => excuses.onHealed(event),
+      ...excuses.on,
       record: ({ at, attempts }, report) => {
         for (const { at: sentAt, instance, error } of attempts) {
           if (!instance.startsWith(LIMITED)) continue;

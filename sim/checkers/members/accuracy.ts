@@ -22,8 +22,7 @@ export const accuracy: CreateChecker = ({ detectMs, nodes }) => {
     statement: "no healthy node believes a healthy, connected member dead",
     isFitForReal: true,
     on: {
-      start: (event) => excuses.onStart(event),
-      stop: (event) => excuses.onStop(event),
+      ...excuses.on,
       fault: (event) => {
         excuses.onFault(event);
         liars.onFault(event);

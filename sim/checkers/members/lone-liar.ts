@@ -52,8 +52,7 @@ export const loneLiar: CreateChecker = ({ nodes, detectMs }) => {
     statement: "one lying member can neither remove a healthy, connected member nor add one",
     countsCases: true,
     on: {
-      start: (event) => excuses.onStart(event),
-      stop: (event) => excuses.onStop(event),
+      ...excuses.on,
       fault: (event) => {
         excuses.onFault(event);
         liars.onFault(event);

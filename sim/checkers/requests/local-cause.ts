@@ -49,9 +49,7 @@ export const localCause: CreateChecker = () => {
       "a request on sockets stalls or breaks only if a fault affected its caller or its instance",
     countsCases: true,
     on: {
-      start: (event) => excuses.onStart(event),
-      stop: (event) => excuses.onStop(event),
-      fault: (event) => excuses.onFault(event),
+      ...excuses.on,
       request: ({ at, node, request, isOnSockets }) => {
         if (isOnSockets === true) open.set(request, { at, node });
       },
