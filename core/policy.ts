@@ -29,3 +29,7 @@ export interface PolicyDocument extends PolicyKey {
 export function titleOf({ kind, namespace, name }: Omit<PolicyKey, "group">): string {
   return namespace === "" ? `${kind} ${name}` : `${kind} ${namespace}/${name}`;
 }
+
+export function nameOf({ namespace, name }: PolicyDocument): string {
+  return `${namespace}/${name}`;
+}

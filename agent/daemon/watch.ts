@@ -1,7 +1,6 @@
 /** Connects the running node to the queries that agents ask each other about the mesh. */
 
 import { encode } from "../../core/codec.ts";
-import { titleOf } from "../../core/policy.ts";
 import { readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
@@ -16,6 +15,7 @@ import {
   type TrustCondition,
 } from "../../observe/report.ts";
 import { FAULT_KIND } from "../../policies/documents/injected-faults.ts";
+import type { Auditor } from "../audit/auditor.ts";
 import { kubectlDeletion, ownerOf } from "../kubernetes/owner.ts";
 import { GATEWAYS_QUESTION, type Gateways } from "../listeners/gateways.ts";
 import { ActorHosts } from "../observe/actor-hosts.ts";
@@ -27,6 +27,7 @@ import { ProfileSearch } from "../observe/profile-search.ts";
 import { RequestSearch } from "../observe/request-search.ts";
 import { certificateFindings } from "../policies/certificate-ends.ts";
 import { gatewayAgents } from "../policies/gateway-agents.ts";
+import { titleOf } from "../policies/submitted.ts";
 import { closedPortConcern, UnservedListeners } from "../policies/unserved-listeners.ts";
 import type { RegisteredInstance } from "../registrations/row.ts";
 import { descriptorReader } from "../telemetry/descriptors.ts";
@@ -36,7 +37,15 @@ import type { Parts } from "./parts.ts";
 import { PolicyJournal } from "./policy-journal.ts";
 import { readinessOf } from "./readiness.ts";
 
-export type Watching = ReturnType<typeof openWatch>;
+export interface Watching {
+  readonly watch: MeshWatch;
+  readonly requests: RequestSearch;
+  readonly callers: CallerSearch;
+  readonly profiles: ProfileSearch;
+  readonly journal: PolicyJournal;
+  readonly auditor: Auditor;
+  readonly actorHosts: ActorHosts;
+}
 
 type Watched = Parts<
   | "config"
@@ -60,7 +69,7 @@ type Watched = Parts<
   | "gateways"
 >;
 
-export function openWatch(parts: Watched, trustCondition: () => TrustCondition) {
+export function openWatch(parts: Watched, trustCondition: () => TrustCondition): Watching {
   const { clock, events, observation, records, data, queries, node, gateways } = parts;
   const { history, roster, delays, served } = observation;
   const actorHosts = new ActorHosts(node.actors, clock, parts.registry);

@@ -160,12 +160,6 @@ function isModelled({ record: { kind, destination, traceparent } }: Sent): boole
   return kind === "actor" ? traceparent !== null : kind === "http" && destination === "mesh";
 }
 
-/** `profileSteps` without its pauses. */
-export function profileOf(...sources: Parameters<typeof profileSteps>): Traffic {
-  const steps = profileSteps(...sources);
-  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
-}
-
 /**
  * Of the last `lastMs`, or of as much as both buffers reach back. It yields between its steps, so that an
  * agent can serve requests meanwhile.

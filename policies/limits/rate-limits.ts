@@ -8,7 +8,7 @@
 import { append } from "../../core/collections/maps.ts";
 import { GrapevineError } from "../../core/errors.ts";
 import type { Counter, InboundPolicy, InboundRequest } from "../../core/inbound/inbound-policy.ts";
-import type { PolicyDocument } from "../../core/policy.ts";
+import { nameOf, type PolicyDocument } from "../../core/policy.ts";
 import { KeyedBuckets } from "../../core/rate/keyed-buckets.ts";
 import type { SharedNumbers } from "../../core/rate/shared-numbers.ts";
 import { type Bucket, type Rate, TokenBucket } from "../../core/rate/token-bucket.ts";
@@ -319,10 +319,6 @@ export class RateLimits implements InboundPolicy {
 
 export function isRateLimit({ group, kind }: PolicyDocument): boolean {
   return group === OWN_GROUP && kind === "RateLimit";
-}
-
-function nameOf({ namespace, name }: PolicyDocument): string {
-  return `${namespace}/${name}`;
 }
 
 /** A limit that was changed begins anew. */

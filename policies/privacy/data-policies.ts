@@ -1,7 +1,7 @@
 /** The DataPolicy objects in force, as the router, the actors and the observers of an agent ask for them. */
 
 import { memoize } from "../../core/collections/memoize.ts";
-import type { PolicyDocument } from "../../core/policy.ts";
+import { nameOf, type PolicyDocument } from "../../core/policy.ts";
 import type { DataRules, Privacy } from "../../core/privacy.ts";
 import type { DecisionRecord } from "../../core/record.ts";
 import { conforms } from "../../core/schema/schema.ts";
@@ -13,7 +13,7 @@ import { OWN_GROUP } from "../documents/kind-schema.ts";
 import { targetsOf } from "../documents/targets.ts";
 import { isValidRoute, Route } from "../routes/route.ts";
 import { backendsOf } from "../services/declarations.ts";
-import { CombinedRules, nameOf, specOf } from "./data-rules.ts";
+import { CombinedRules, specOf } from "./data-rules.ts";
 
 export interface DataPoliciesOptions {
   readonly view: () => MeshView;

@@ -1,15 +1,11 @@
 /** What several DataPolicy objects demand together: the strictest of each, and the templates of all. */
 import type { HeaderEdit } from "../../core/http/header-edits.ts";
-import type { PolicyDocument } from "../../core/policy.ts";
+import { nameOf, type PolicyDocument } from "../../core/policy.ts";
 import { type DataRules, HIDDEN_PATH } from "../../core/privacy.ts";
 import { covers } from "../../core/trust/patterns.ts";
 import type { DataPolicySpec } from "../documents/data-policies.ts";
 import { hideAddress, maskAddress } from "./addresses.ts";
 import { PathTemplates } from "./path-templates.ts";
-
-export function nameOf({ namespace, name }: PolicyDocument): string {
-  return `${namespace}/${name}`;
-}
 
 export function specOf({ object }: PolicyDocument): DataPolicySpec {
   return object["spec"] as DataPolicySpec;

@@ -4,12 +4,13 @@ import { decode, encode } from "../../core/codec.ts";
 import { CLIENTS } from "../../observe/history.ts";
 import { type Profile, readProfile } from "../../observe/profile/contract.ts";
 import type { Sent } from "../../observe/profile/join.ts";
-import { layoutOf, profileOf } from "../../observe/profile/summarize.ts";
+import { layoutOf } from "../../observe/profile/summarize.ts";
 import { capture } from "../../rehearsal/capture/capture.ts";
 import { readMeshText } from "../../rehearsal/files/mesh-file.ts";
 import type { ScenarioSpec } from "../../rehearsal/files/scenario-file.ts";
 import { inForce } from "../../rehearsal/model/policies.ts";
 import type { SimAgent } from "../../sim/node/agent.ts";
+import { profileOf } from "../observe/profile/profile-of.ts";
 import { play } from "./fixture.ts";
 
 export function captureOf(text: string, scenario: ScenarioSpec = { for: "60s" }) {

@@ -4,7 +4,7 @@ import type { NodeId } from "../../core/types.ts";
 import { encodeMemberPacket } from "../../membership/detector/packets.ts";
 import { signAnnouncement } from "../../membership/detector/records.ts";
 import { createControlTransport } from "../../transport/control/control-transport.ts";
-import { loadIdentity } from "../../transport/identity/node-identity.ts";
+import { loadIdentity } from "../transport/identity/load-identity.ts";
 import { OPERATOR, type TrustedHosts } from "./trusted-hosts.ts";
 
 const MEMBERSHIP_PACKET = 1;

@@ -8,18 +8,14 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { privateKeyFromRaw } from "@libp2p/crypto/keys";
 import type { PrivateKey } from "@libp2p/interface";
-import { GrapevineError, messageOf } from "../../core/errors.ts";
+import { messageOf } from "../../core/errors.ts";
 import type { Signer } from "../../core/seams.ts";
-import {
-  checkCertificate,
-  issueCertificate,
-  readCertificate,
-} from "../../core/trust/certificate.ts";
-import type { NodeId, WallMillis } from "../../core/types.ts";
+import { issueCertificate, readCertificate } from "../../core/trust/certificate.ts";
+import type { NodeId } from "../../core/types.ts";
 import { newSerial } from "./authority.ts";
 import { type Bundle, formatBundle, readBundle } from "./bundle.ts";
 import { invalid, writeSecretFile, writing } from "./files.ts";
-import { KeySigner, KeyVerifier, newSeed } from "./signing.ts";
+import { KeySigner, newSeed } from "./signing.ts";
 
 export interface NodeIdentity {
   readonly id: NodeId;
@@ -40,26 +36,6 @@ export interface NodeIdentity {
 export interface LoadedIdentity {
   readonly identity: NodeIdentity;
   readonly warnings: readonly string[];
-}
-
-/**
- * Loads an identity file. Throws `identity_missing`, `identity_invalid` (also if it trusts the
- * development authority), or `certificate_rejected` if its certificate has expired or is not signed
- * by its roots.
- */
-export function loadIdentity(path: string): LoadedIdentity {
-  const bundle = readBundle(path);
-  const { signer, certificate, trustDomain, roots } = bundle;
-  refuseDevelopmentRoot(path, roots);
-  const verdict = checkCertificate(certificate, {
-    peer: signer.id,
-    trustDomain,
-    roots,
-    verifier: new KeyVerifier(),
-    wall: Date.now() as WallMillis,
-  });
-  if (!verdict.ok) throw new GrapevineError("certificate_rejected", `${path}: ${verdict.reason}`);
-  return { identity: identityOf(bundle), warnings: bundle.warnings };
 }
 
 /** Throws `identity_invalid`. */

@@ -3,8 +3,8 @@ import { decode, encode } from "../../../core/codec.ts";
 import { CALL_BYTES_MAX } from "../../../core/link/config.ts";
 import type { WallMillis } from "../../../core/types.ts";
 import { readProfile } from "../../../observe/profile/contract.ts";
-import { profileOf } from "../../../observe/profile/summarize.ts";
 import { decisionRecord } from "../../agent/telemetry/record.ts";
+import { profileOf } from "./profile-of.ts";
 
 const traceOf = (number: number) => `${number}`.padStart(32, "a");
 const visit = (number: number, atMs: number, ms: number, service = "shop/web") => {

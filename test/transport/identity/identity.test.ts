@@ -12,8 +12,9 @@ import { formatBundle } from "../../../transport/identity/bundle.ts";
 import { inspectFile } from "../../../transport/identity/inspect.ts";
 import { issueIdentity } from "../../../transport/identity/issue.ts";
 import { nodeIdOf, publicKeyOf } from "../../../transport/identity/node-id.ts";
-import { developmentIdentity, loadIdentity } from "../../../transport/identity/node-identity.ts";
+import { developmentIdentity } from "../../../transport/identity/node-identity.ts";
 import { KeySigner, KeyVerifier, newSeed } from "../../../transport/identity/signing.ts";
+import { loadIdentity } from "./load-identity.ts";
 
 let dir: string;
 beforeEach(() => {
