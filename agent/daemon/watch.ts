@@ -1,6 +1,7 @@
 /** Connects the running node to the queries that agents ask each other about the mesh. */
 
 import { encode } from "../../core/codec.ts";
+import { titleOf } from "../../core/policy.ts";
 import { readKeptCertificate } from "../../core/trust/certificate.ts";
 import type { NodeId, ServiceKey } from "../../core/types.ts";
 import type { LocalInstance } from "../../core/view.ts";
@@ -27,7 +28,6 @@ import { ProfileSearch } from "../observe/profile-search.ts";
 import { RequestSearch } from "../observe/request-search.ts";
 import { certificateFindings } from "../policies/certificate-ends.ts";
 import { gatewayAgents } from "../policies/gateway-agents.ts";
-import { titleOf } from "../policies/submitted.ts";
 import { closedPortConcern, UnservedListeners } from "../policies/unserved-listeners.ts";
 import type { RegisteredInstance } from "../registrations/row.ts";
 import { descriptorReader } from "../telemetry/descriptors.ts";
