@@ -11,7 +11,7 @@ import { DIRECTORY_DEFAULTS } from "../membership/directory/directory.ts";
 import { BREAKER_DEFAULTS } from "../policies/breaker.ts";
 import { LATENCY_DEFAULTS } from "../policies/latency.ts";
 import { RETRY_DEFAULTS } from "../policies/retry.ts";
-import { LISTENER_LIMITS } from "../transport/http/listener.ts";
+import { LISTENER_LIMITS } from "../transport/http/listener-server.ts";
 import * as rules from "./tidy/rules.ts";
 import { readRepository } from "./tidy/source.ts";
 

@@ -10,7 +10,7 @@ import type { NodeId } from "../../core/types.ts";
 import type { InstanceView } from "../../core/view.ts";
 import type { DataSnapshot } from "../../node/data-node.ts";
 import { type HostPort, parseHostPort } from "../../transport/addresses.ts";
-import { listenFailure } from "../../transport/http/listener.ts";
+import { listenFailure } from "../../transport/http/listener-server.ts";
 import {
   createLinkTransport,
   type LinkTransportOptions,
