@@ -13,11 +13,15 @@ export class AgentPair implements AsyncDisposable {
     this.#far = far;
   }
 
-  static async start(env: Record<string, string> = {}): Promise<AgentPair> {
+  static async start(
+    env: Record<string, string> = {},
+    nearArgs: readonly string[] = [],
+  ): Promise<AgentPair> {
     const fleet = new Fleet();
     try {
       const far = await fleet.agent("far", { env });
-      return new AgentPair(fleet, await fleet.agent("near", { join: far.bind, env }), far);
+      const near = await fleet.agent("near", { join: far.bind, env, args: nearArgs });
+      return new AgentPair(fleet, near, far);
     } catch (error) {
       await fleet[Symbol.asyncDispose]();
       throw error;
