@@ -4,7 +4,7 @@
  */
 import { createRequire } from "node:module";
 
-type Value = number | bigint | string;
+type Value = number | bigint | string | ArrayBufferView;
 
 type Foreign = ((...given: Value[]) => number) & {
   /** Calls it on a thread of Node's pool. */
@@ -20,7 +20,7 @@ export interface Koffi {
   errno(): number;
   proto(definition: string): object;
   pointer(type: object): object;
-  register(callback: () => void, type: object): bigint;
+  register(callback: (...given: number[]) => unknown, type: object): bigint;
 }
 
 export type Find = (name: string, result: string, ...parameters: string[]) => Foreign;

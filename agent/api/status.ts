@@ -57,6 +57,8 @@ export interface NodeStatus
   };
   /** `problem`: why epoll cannot be used although it was asked for, or "". */
   readonly dataLoop: DataLoop;
+  /** What serves TLS at Gateways. `problem`: why it is `net` although the data loop is epoll, or "". */
+  readonly tlsLoop: DataLoop;
   readonly dataThreads: ThreadsStatus;
   readonly members: ReturnType<Standings["counts"]>;
   readonly services: number;

@@ -349,7 +349,7 @@ export const SETTINGS = {
     details:
       "`epoll` uses less CPU time. It requires Linux and the optional package `koffi`, and is " +
       "tested when the agent starts. `auto` uses it where it works; `grapevine status` shows why it " +
-      "does not. TLS connections always use `net`.",
+      "does not. TLS towards instances and external hosts always uses `net`.",
     example: "net",
     fallback: "auto",
   }),

@@ -3,6 +3,7 @@ import { readKeptCertificate } from "../../core/trust/certificate.ts";
 import { Standings } from "../../observe/standing.ts";
 import { loadSodium } from "../../transport/crypto/sodium.ts";
 import { preferredCipher } from "../../transport/link/link-transport.ts";
+import { tlsLoop } from "../../transport/tls/openssl.ts";
 import { agentRoutes } from "../api/agent-routes.ts";
 import { auditRoutes } from "../api/audit-routes.ts";
 import { forwardRoutes } from "../api/forward-routes.ts";
@@ -121,6 +122,7 @@ function status(agent: Agent): NodeStatus {
     closedPorts: closedPortsOf(agent.parts),
     encryption: encryption(),
     dataLoop: dataPlane.dataLoop,
+    tlsLoop: tlsLoop(),
     dataThreads: dataPlane.status(),
     members: new Standings(view, agent.parts.isRevoked).counts(),
     services: view.services.size,

@@ -7,7 +7,7 @@ import { columns, printable } from "../text-table.ts";
 import { formatVerdict } from "../verdict.ts";
 
 /** Earlier releases omit these. */
-type Newer = "encryption" | "dataLoop" | "dataThreads";
+type Newer = "encryption" | "dataLoop" | "tlsLoop" | "dataThreads";
 type StatusShape = Omit<NodeStatus, Newer> & Partial<Pick<NodeStatus, Newer>>;
 
 /** Shown only if there are such members. */
@@ -53,7 +53,13 @@ export const command: Definition = {
 function rows(status: StatusShape): string[][] {
   // An agent that has not been restarted since an upgrade may omit newer fields.
   const { addresses, members, certificateExpiresAt, reasons = [], maintenance = [] } = status;
-  const { vip = { block: "off", problems: [] }, encryption, dataLoop, dataThreads } = status;
+  const {
+    vip = { block: "off", problems: [] },
+    encryption,
+    dataLoop,
+    tlsLoop,
+    dataThreads,
+  } = status;
   const hasExpired = Date.parse(certificateExpiresAt) <= Date.now();
   const notReady = ["not ready", ...reasons].join(": ");
   const { advertised, unreached = [] } = status;
@@ -98,6 +104,9 @@ function rows(status: StatusShape): string[][] {
     ...(dataLoop === undefined || dataLoop.problem === ""
       ? []
       : [["data loop", `${dataLoop.loop}, because epoll cannot be used: ${dataLoop.problem}`]]),
+    ...(tlsLoop === undefined || tlsLoop.problem === ""
+      ? []
+      : [["TLS", `slower, because OpenSSL cannot be called directly: ${tlsLoop.problem}`]]),
     ...(dataThreads === undefined || dataThreads.wanted === 0
       ? []
       : [["data threads", describeThreads(dataThreads)]]),

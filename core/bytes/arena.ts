@@ -40,7 +40,11 @@ export const RECEIVED = SEALED + SEALED_BYTES;
 export const RECEIVED_READ_BYTES = 256 * KIB;
 const RECEIVED_BYTES = SEALED_BYTES + RECEIVED_READ_BYTES;
 
-const BYTES = RECEIVED + RECEIVED_BYTES;
+/** TLS records on their way to the socket of a client: those of 64 KiB, with their headers and tags. */
+export const TLS_RECORDS = RECEIVED + RECEIVED_BYTES;
+export const TLS_RECORDS_BYTES = 68 * KIB;
+
+const BYTES = TLS_RECORDS + TLS_RECORDS_BYTES;
 
 /** Three views of the same memory. The kernel zeroes and commits a page when it is first touched. */
 export const buffer = Buffer.alloc(BYTES);

@@ -34,6 +34,15 @@ describe("status", () => {
     expect(out).toMatch(/^data loop +net, because epoll .*: Cannot find module 'koffi'$/m);
   });
 
+  it("shows why TLS does not use epoll", async () => {
+    const tlsLoop = { loop: "net", problem: "Cannot find function 'SSL_read'" };
+    await using agent = await FakeAgent.start({
+      "GET /v1/status": { body: { ...STATUS, tlsLoop } },
+    });
+    const { out } = await agent.run(["status"]);
+    expect(out).toMatch(/^TLS +slower, because OpenSSL .*: Cannot find\s+function 'SSL_read'$/m);
+  });
+
   it("shows the threads that serve requests", async () => {
     const dataThreads = { running: 2, wanted: 3, restarts: 1, problem: "" };
     await using agent = await FakeAgent.start({

@@ -59,6 +59,7 @@ describe.each(COMBINATIONS)("an agent on $loop with $threads data threads", (com
   it("runs as it was told", async () => {
     expect(await fleet.api(agent(), "GET", "/v1/status")).toMatchObject({
       dataLoop: { loop: combination.loop },
+      tlsLoop: { loop: combination.loop, problem: "" },
       dataThreads: { running: combination.threads },
     });
   });

@@ -256,7 +256,8 @@ const ENTRY_POINTS = new Set([
     "test/fidelity/shop.ts",
   ],
   ...["test/programs/install.ts", "test/programs/report.ts"],
-  ...["test/transport/loop/ending-threads.ts", "transport/storage/writer-thread.ts"],
+  ...["test/transport/loop/ending-threads.ts", "test/transport/tls/ending-threads.ts"],
+  "transport/storage/writer-thread.ts",
   ...["transport/actor-store/sqlite-thread.ts", "rehearsal/real/stand-in.ts"],
 ]);
 const isEntryPoint = (path: string) => ENTRY_POINTS.has(path) || /\bmain\.tsx?$/.test(path);

@@ -8,6 +8,7 @@ import type { ServiceKey, ServiceProtocol } from "../../core/types.ts";
 import { type AcceptedSocket, asSocket } from "../loop/bare-socket.ts";
 import { acceptConn } from "../loop/net-conn.ts";
 import { resetSocket } from "../reset-socket.ts";
+import type { Accept } from "../tls/tls-conn.ts";
 import {
   type CapturedCall,
   type Listener,
@@ -69,7 +70,9 @@ const NOTICE_MS = 1_000;
 
 /** Rejects with address_in_use, invalid_argument or config_invalid if it cannot listen. */
 export function createHttpListener(options: HttpListenerOptions): Promise<ReplaceableListener> {
-  const server = new ListenerServer(options, true, (socket) => serveHttp(socket, server, options));
+  const server = new ListenerServer(options, true, (socket) => {
+    serveHttp((client) => acceptConn(socket, client), server, options);
+  });
   return server.listen(options.host, options.port);
 }
 
@@ -77,7 +80,7 @@ export function createHttpListener(options: HttpListenerOptions): Promise<Replac
 export function createTcpListener(options: TcpListenerOptions): Promise<ReplaceableListener> {
   const { mode } = options;
   const server = new ListenerServer(options, false, (socket) => {
-    serveBytes(socket, server, options, mode);
+    serveBytes((client) => acceptConn(socket, client), server, options, mode);
   });
   return server.listen(options.host, options.port);
 }
@@ -140,9 +143,9 @@ function contextOf(
  */
 export function createTlsListener(options: TlsListenerOptions): Promise<ReplaceableListener> {
   const { certificateFor, clientCertificates, endFor, tcpMode } = options;
-  const decrypt = secureServer(certificateFor, clientCertificates, endFor, (socket, end) => {
-    if (end === "bytes") serveBytes(socket, server, options, tcpMode);
-    else serveHttp(socket, server, options);
+  const decrypt = secureServer(certificateFor, clientCertificates, endFor, (accept, end) => {
+    if (end === "bytes") serveBytes(accept, server, options, tcpMode);
+    else serveHttp(accept, server, options);
   });
   const server = new ListenerServer(options, false, (accepted) => {
     const socket = asSocket(accepted);
@@ -150,35 +153,33 @@ export function createTlsListener(options: TlsListenerOptions): Promise<Replacea
       const end = endFor(name);
       if (end === undefined) resetSocket(socket);
       else if (end === "passthrough") {
-        serveBytes(socket, server, options, tcpMode, { name, bytes: first });
-      } else {
-        socket.unshift(first);
-        decrypt(socket, name);
-      }
+        serveBytes((client) => acceptConn(socket, client, first), server, options, tcpMode, name);
+      } else decrypt(socket, name, first);
     });
   });
   return server.listen(options.host, options.port);
 }
 
 function serveHttp(
-  socket: AcceptedSocket,
+  accept: Accept,
   server: ListenerServer,
   options: ListenerOptions & { readonly mode: ListenerMode },
 ): void {
   const client = new Http1Downstream(options.requests, server.context(options, options.mode));
   server.add(client);
-  client.attach(acceptConn(socket, client));
+  client.attach(accept(client));
 }
 
 function serveBytes(
-  socket: AcceptedSocket,
+  accept: Accept,
   server: ListenerServer,
-  options: ListenerOptions,
+  options: ListenerOptions & { readonly mode: ListenerMode },
   mode: FixedMode,
-  hello?: { readonly name: string; readonly bytes: Uint8Array },
+  serverName?: string,
 ): void {
-  const context = server.context(options, mode);
-  const client = new TcpDownstream(options.requests, context, mode, hello?.name);
+  // HTTP connections to the same port share the context, and take their mode from it.
+  const context = server.context(options, options.mode);
+  const client = new TcpDownstream(options.requests, context, mode, serverName);
   server.add(client);
-  client.attach(acceptConn(socket, client, hello?.bytes));
+  client.attach(accept(client));
 }

@@ -1,6 +1,6 @@
 /**
  * Chooses what reads and writes the sockets of applications, instances and links: Node's `net`, or
- * epoll. Connections with TLS always use `net`.
+ * epoll. Connections that are dialled with TLS always use `net`.
  */
 import net from "node:net";
 import { SCRATCH, writeText } from "../../core/bytes/arena.ts";
