@@ -2,8 +2,9 @@
 import { GrapevineError } from "../errors.ts";
 import type { CallDone } from "../link/calls.ts";
 import type { Clock } from "../seams.ts";
-import type { NodeId, ServiceKey } from "../types.ts";
-import { type ActorCall, CallTarget, type CallTracker } from "./call.ts";
+import type { NodeId } from "../types.ts";
+import type { ActorCall, CallTracker } from "./call.ts";
+import { CallTargets } from "./call-targets.ts";
 import type { CopyChecks } from "./copies/copy-checks.ts";
 import { isMarkQuestion } from "./copies/messages.ts";
 import { Delays } from "./delays.ts";
@@ -11,9 +12,6 @@ import type { Handover } from "./handover/handover.ts";
 import { isHandoverMessage } from "./handover/messages.ts";
 import { receiveCall } from "./link-call.ts";
 import { decodeCall } from "./wire.ts";
-
-/** The size of the cache of actors known to be active here. */
-const KNOWN_TARGETS_MAX = 10_000;
 
 export interface PeerCallsOptions {
   readonly clock: Clock;
@@ -26,7 +24,7 @@ export interface PeerCallsOptions {
 
 export class PeerCalls {
   readonly #options: PeerCallsOptions;
-  readonly #targets = new Map<string, CallTarget>();
+  readonly #targets = new CallTargets();
   readonly #delays = new Map<NodeId, Delays>();
   readonly #tracker: CallTracker = {
     onSettled: () => {
@@ -68,7 +66,7 @@ export class PeerCalls {
       return;
     }
     const { head, args } = decoded;
-    const call = receiveCall(this.#targetOf(head.service, head.key), head, args, {
+    const call = receiveCall(this.#targets.of(head.service, head.key), head, args, {
       now: clock.now(),
       deadlineLeftMs,
       delays: this.#delaysOf(peer),
@@ -86,18 +84,10 @@ export class PeerCalls {
   }
 
   #delaysOf(peer: NodeId): Delays {
-    const delays = this.#delays.get(peer) ?? new Delays();
+    const known = this.#delays.get(peer);
+    if (known !== undefined) return known;
+    const delays = new Delays();
     this.#delays.set(peer, delays);
     return delays;
-  }
-
-  #targetOf(service: ServiceKey, key: string): CallTarget {
-    const name = `${service}/${key}`;
-    let target = this.#targets.get(name);
-    if (target !== undefined) return target;
-    if (this.#targets.size >= KNOWN_TARGETS_MAX) this.#targets.clear();
-    target = new CallTarget(service, key);
-    this.#targets.set(name, target);
-    return target;
   }
 }
