@@ -1,6 +1,6 @@
 /**
  * Actor calls over a WebSocket between an agent and a program that calls or hosts actors. Both ends
- * use this class. Frames created in the same turn of the event loop share one message, because each
+ * use this class. Frames created in the same turn of the event loop share messages, because each
  * message costs a system call.
  *
  *     message: frames, each u32 length of the rest | u8 type | u32 id | body
@@ -13,8 +13,9 @@
  *
  * Calls and their answers: core/actors/wire.ts. Other bodies are MessagePack.
  */
-import type { RawData, WebSocket } from "ws";
-import { type ActorCall, CallTarget } from "../../core/actors/call.ts";
+import type { RawData } from "ws";
+import type { ActorCall } from "../../core/actors/call.ts";
+import { CallTargets } from "../../core/actors/call-targets.ts";
 import { Delays } from "../../core/actors/delays.ts";
 import { receiveCall } from "../../core/actors/link-call.ts";
 import { decodeCall } from "../../core/actors/wire.ts";
@@ -25,6 +26,7 @@ import { CALL_BYTES_MAX } from "../../core/link/config.ts";
 import type { Clock } from "../../core/seams.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import { flushAtTurnEnd } from "../../transport/loop/turn-end.ts";
+import { MESSAGE_AT, type Messages } from "./direct-messages.ts";
 
 /** Names the workload of the program when it connects. */
 export const WORKLOAD_FIELD = "grapevine-workload";
@@ -52,10 +54,12 @@ export const FRAME = {
 const CALLS_MAX = 16_384;
 /** Bytes in the socket's buffer beyond which calls are refused. */
 const BUFFERED_BYTES_MAX = 16 * 1024 * 1024;
-/** A message of this size is sent immediately. */
-const MESSAGE_BYTES = 256 * 1024;
-/** A frame with the longest call on top of a full message. */
-export const MESSAGE_BYTES_MAX = MESSAGE_BYTES + CALL_BYTES_MAX + 16 * 1024;
+/** A longer message has a single frame. */
+const MESSAGE_BYTES = 64 * 1024;
+/** The receiver works on one message while the sender fills the next. In a single one, calls would use one core. */
+const MESSAGE_FRAMES_MAX = 32;
+/** Other senders may put a frame with the longest call on top of 256 KiB. */
+export const MESSAGE_BYTES_MAX = 256 * 1024 + CALL_BYTES_MAX + 16 * 1024;
 /** For frames that are answered immediately. */
 const REQUEST_TIMEOUT_MS = 10_000;
 const HEADER_BYTES = 9;
@@ -74,25 +78,29 @@ export interface SocketListener {
 export class ActorSocket {
   /** How long this end waits beyond a deadline for the other to explain it. */
   graceMs: number;
-  readonly #socket: WebSocket;
+  readonly #messages: Messages;
   readonly #listener: SocketListener;
   readonly #clock: Clock;
   readonly #pending: CallTable;
   readonly #delays = new Delays();
+  readonly #targets = new CallTargets();
   readonly #flushCallback = () => this.#flush();
+  readonly #usualBuffer = Buffer.allocUnsafeSlow(MESSAGE_BYTES);
   #nextId = 1;
-  #parts: Buffer[] = [];
-  #bytes = 0;
+  /** Holds the next message, from MESSAGE_AT to #end. */
+  #buffer: Buffer = this.#usualBuffer;
+  #end = MESSAGE_AT;
+  #frames = 0;
   #answering = 0;
   #isOver = false;
 
-  constructor(socket: WebSocket, clock: Clock, listener: SocketListener, graceMs: number) {
+  constructor(messages: Messages, clock: Clock, listener: SocketListener, graceMs: number) {
     this.graceMs = graceMs;
-    this.#socket = socket;
+    this.#messages = messages;
     this.#listener = listener;
     this.#clock = clock;
     this.#pending = new CallTable(clock);
-    socket.on("message", (data, isBinary) => this.#onMessage(data, isBinary));
+    messages.listen((data, isBinary) => this.#onMessage(data, isBinary));
   }
 
   /** Sends a call. `done` is called once, and synchronously only if the call is refused. */
@@ -104,10 +112,9 @@ export class ActorSocket {
     }
     const id = this.#takeId();
     this.#pending.add(id, 0, deadlineLeftMs + this.graceMs, done);
-    const head = this.#frame(FRAME.call, id, 4 + payload.length);
-    head.writeUInt32BE(Math.ceil(deadlineLeftMs), HEADER_BYTES);
-    head.set(payload, HEADER_BYTES + 4);
-    this.#push(head);
+    const at = this.#addFrame(FRAME.call, id, 4 + payload.length);
+    this.#buffer.writeUInt32BE(Math.ceil(deadlineLeftMs), at);
+    this.#buffer.set(payload, at + 4);
   }
 
   /** Sends a frame other than a call and waits for the answer. */
@@ -131,7 +138,6 @@ export class ActorSocket {
   end(why: string): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#parts = [];
     this.#pending.failAll(() => new GrapevineError("link_reset", why));
   }
 
@@ -141,7 +147,7 @@ export class ActorSocket {
       const what = `${CALLS_MAX} calls are pending on this socket`;
       return new GrapevineError("overloaded", `${what}, which is the limit`);
     }
-    if (this.#socket.bufferedAmount < BUFFERED_BYTES_MAX) return undefined;
+    if (this.#messages.bufferedAmount < BUFFERED_BYTES_MAX) return undefined;
     return new GrapevineError("overloaded", "the other end of the socket has stopped reading");
   }
 
@@ -151,37 +157,34 @@ export class ActorSocket {
     return id;
   }
 
-  #frame(type: number, id: number, bodyBytes: number): Buffer {
-    const frame = Buffer.allocUnsafe(HEADER_BYTES + bodyBytes);
-    frame.writeUInt32BE(HEADER_BYTES - 4 + bodyBytes, 0);
-    frame[4] = type;
-    frame.writeUInt32BE(id, 5);
-    return frame;
+  /** Adds a frame to the next message, and returns where its body belongs in the buffer. */
+  #addFrame(type: number, id: number, bodyBytes: number): number {
+    const length = HEADER_BYTES + bodyBytes;
+    if (this.#end + length > MESSAGE_BYTES || this.#frames === MESSAGE_FRAMES_MAX) this.#flush();
+    if (this.#frames === 0) flushAtTurnEnd(this.#flushCallback);
+    const at = this.#end;
+    this.#end += length;
+    this.#frames += 1;
+    if (this.#end > MESSAGE_BYTES) this.#buffer = Buffer.allocUnsafe(this.#end);
+    this.#buffer.writeUInt32BE(HEADER_BYTES - 4 + bodyBytes, at);
+    this.#buffer[at + 4] = type;
+    this.#buffer.writeUInt32BE(id, at + 5);
+    return at + HEADER_BYTES;
   }
 
   #send(type: number, id: number, body: Uint8Array): void {
-    const frame = this.#frame(type, id, body.length);
-    frame.set(body, HEADER_BYTES);
-    this.#push(frame);
-  }
-
-  #push(frame: Buffer): void {
     if (this.#isOver) return;
-    if (this.#parts.length === 0) flushAtTurnEnd(this.#flushCallback);
-    this.#parts.push(frame);
-    this.#bytes += frame.length;
-    if (this.#bytes >= MESSAGE_BYTES) this.#flush();
+    const at = this.#addFrame(type, id, body.length);
+    this.#buffer.set(body, at);
   }
 
   #flush(): void {
-    if (this.#parts.length === 0) return;
-    const [first] = this.#parts;
-    const message = this.#parts.length === 1 ? first : Buffer.concat(this.#parts, this.#bytes);
-    this.#parts = [];
-    this.#bytes = 0;
-    if (this.#isOver || message === undefined) return;
-    this.#socket.send(message, { binary: true });
-    if (this.#socket.bufferedAmount > 2 * BUFFERED_BYTES_MAX) {
+    if (this.#frames === 0 || this.#isOver) return;
+    this.#messages.send(this.#buffer, this.#end);
+    this.#buffer = this.#usualBuffer;
+    this.#end = MESSAGE_AT;
+    this.#frames = 0;
+    if (this.#messages.bufferedAmount > 2 * BUFFERED_BYTES_MAX) {
       this.#listener.onViolation("it has stopped reading");
     }
   }
@@ -231,7 +234,7 @@ export class ActorSocket {
       return;
     }
     const { head, args } = decoded;
-    const call = receiveCall(new CallTarget(head.service, head.key), head, args, {
+    const call = receiveCall(this.#targets.of(head.service, head.key), head, args, {
       now: this.#clock.now(),
       deadlineLeftMs: body.readUInt32BE(0),
       delays: this.#delays,

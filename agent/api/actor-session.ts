@@ -24,6 +24,7 @@ import type { Clock } from "../../core/seams.ts";
 import { isRecord } from "../../core/trust/fields.ts";
 import type { ServiceKey } from "../../core/types.ts";
 import { ActorSocket, FRAME, type SocketListener } from "../actors/actor-socket.ts";
+import type { Messages } from "../actors/direct-messages.ts";
 import { remoteMarks } from "../actors/marks.ts";
 
 export interface ActorSessionOptions {
@@ -57,12 +58,17 @@ export class ActorSession implements ActorBackend, SocketListener {
   readonly report: SocketListener["report"];
 
   /** `workload`: the workload on whose behalf the program calls; "" if it names none. */
-  constructor(client: WebSocket, options: ActorSessionOptions, workload: string) {
+  constructor(
+    client: WebSocket,
+    messages: Messages,
+    options: ActorSessionOptions,
+    workload: string,
+  ) {
     this.#client = client;
     this.#workload = workload;
     this.#options = options;
     this.report = options.actors.report;
-    this.#socket = new ActorSocket(client, options.clock, this, 0);
+    this.#socket = new ActorSocket(messages, options.clock, this, 0);
   }
 
   get isHosting(): boolean {

@@ -4,6 +4,7 @@
  * once and pending calls fail.
  */
 import type { IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
 import { ACTOR_PROTOCOL } from "../../core/actors/wire.ts";
@@ -14,8 +15,10 @@ import {
   TRACES_FIELD,
   WORKLOAD_FIELD,
 } from "../actors/actor-socket.ts";
+import { DirectMessages } from "../actors/direct-messages.ts";
 import { ActorSession, type ActorSessionOptions } from "./actor-session.ts";
 import { closeClients } from "./close-clients.ts";
+import { readDirectly } from "./direct-input.ts";
 import { ApiError } from "./problem.ts";
 
 const SESSIONS_MAX = 256;
@@ -55,16 +58,20 @@ export class ActorSessions {
     }
     // Anyone who can open the socket may register any instance, and so call as any workload of this host.
     const workload = String(request.headers[WORKLOAD_FIELD] ?? "");
-    this.#server.handleUpgrade(request, socket, head, (client) => this.#serve(client, workload));
+    this.#server.handleUpgrade(request, socket, head, (client) =>
+      this.#serve(client, socket as Socket, workload),
+    );
   }
 
   close(): Promise<void> {
     return closeClients(this.#server);
   }
 
-  #serve(client: WebSocket, workload: string): void {
+  #serve(client: WebSocket, socket: Socket, workload: string): void {
     const { log } = this.#options;
-    const session = new ActorSession(client, this.#options, workload);
+    readDirectly(socket);
+    const messages = new DirectMessages(client, socket, "server");
+    const session = new ActorSession(client, messages, this.#options, workload);
     client.on("error", (error) => log.debug({ err: error }, "actor connection failed"));
     const pings = this.#ping(client, session);
     client.once("close", () => {

@@ -145,6 +145,15 @@ describe("programs at /v1/actors", () => {
     expect(agent.actors.activations()).toMatchObject([{ instance: "a-1", activations: 2 }]);
   });
 
+  it("get their own answers to a burst of short and long calls", async () => {
+    await using _host = await connect({ socket: agent.path, actors: [Echo] });
+    await using caller = await connect({ socket: agent.path });
+    const lengths = [...new Array<number>(100).fill(1), 40_000, 40_000, 1, 200_000, 1, 65_500];
+    const words = lengths.map((length, at) => `${at}`.padEnd(length, "x"));
+    const echo = caller.actor(Echo, "one");
+    expect(await Promise.all(words.map((word) => echo.say(word)))).toEqual(words);
+  });
+
   it("call as the workload that they were started for", async () => {
     agent.policies.push({
       selects: () => true,

@@ -4,7 +4,6 @@
  * regardless of what follows them; every answer ends its call exactly once.
  */
 import { EventEmitter } from "node:events";
-import type { WebSocket } from "ws";
 import { ActorSocket, FRAME } from "../../../agent/actors/actor-socket.ts";
 import { CallTarget } from "../../../core/actors/call.ts";
 import {
@@ -131,10 +130,14 @@ function frame(type: number, id: number, body: Uint8Array): Buffer {
 /** The events that a socket's listener receives for these messages. */
 function eventsOf(messages: readonly Uint8Array[]): unknown[] {
   const events: unknown[] = [];
-  const socket = Object.assign(new EventEmitter(), { bufferedAmount: 0, send: () => undefined });
+  const socket = new EventEmitter();
   const clock = new VirtualClock();
   const end = new ActorSocket(
-    socket as unknown as WebSocket,
+    {
+      bufferedAmount: 0,
+      listen: (onMessage) => socket.on("message", onMessage),
+      send: () => undefined,
+    },
     clock,
     {
       onCall: ({ method, oneWay }) => void events.push(["call", method, oneWay]),
